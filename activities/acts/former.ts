@@ -1,7 +1,7 @@
 import { HeadObjectCommand } from '@aws-sdk/client-s3';
 import type { Client } from '@temporalio/client';
 import { notOfNow } from '../../domain/keeper/epoch.ts';
-import type { AdmissionRequest, Holding, Life } from '../../domain/keeper/leases.ts';
+import type { AdmissionRequest, Holder, Holding, Life } from '../../domain/keeper/leases.ts';
 import { operationFolder } from '../../domain/kept-text.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { orAbsent } from '../cloud/cloud-errors.ts';
@@ -13,6 +13,12 @@ import { orAbsent } from '../cloud/cloud-errors.ts';
 export async function namespaceOf({ workflowService, options }: Client): Promise<string> {
   const { namespaceInfo } = await workflowService.describeNamespace({ namespace: options.namespace });
   return namespaceInfo?.id ?? '';
+}
+
+interface Closing {
+  readonly holders: readonly Holder[];
+  /** How long after its record an operation closes, at most. */
+  readonly closingMs: number;
 }
 
 /** What the zone store knows better than a Temporal whose database is an older one, or whose histories somebody resets. */
@@ -31,14 +37,15 @@ export const formerTimes = ({ s3 }: Pick<Clients, 's3'>, temporal: Client, bucke
     },
 
     /**
-     * Operations that are at work as Temporal says it, and ended long ago, are lost.
-     *
-     * @param closingMs how long after its record an operation closes, at most
+     * Operations that are at work as Temporal says it, and have written their record, are lost. Only who holds the zone is
+     * given time to close: who merely asks would be given a lease in that time.
      */
-    async withEnded(lives: ReadonlyMap<string, Life>, closingMs: number, signal: AbortSignal) {
+    async withEnded(lives: ReadonlyMap<string, Life>, { holders, closingMs }: Closing, signal: AbortSignal) {
       const open = [...lives].flatMap(([operation, life]) => (life === 'at work' ? [operation] : []));
       const ends = await Promise.all(open.map((operation) => endOf(operation, signal)));
-      const lost = open.filter((_, n) => Date.now() - (ends[n]?.getTime() ?? Infinity) > closingMs);
+      const isClosing = (operation: string, end: Date) =>
+        holders.some((holder) => holder.operation === operation) && Date.now() - end.getTime() <= closingMs;
+      const lost = open.filter((operation, n) => ends[n] !== undefined && !isClosing(operation, ends[n]));
       return new Map([...lives, ...lost.map((operation) => [operation, 'lost'] as const)]);
     },
   };

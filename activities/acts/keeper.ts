@@ -41,8 +41,10 @@ export const keeperActs = (
 ) => {
   const signalOf = () => Context.current().cancellationSignal;
   const former = formerTimes({ s3 }, temporal, bucket);
-  const livesNow = async (operations: readonly (Holder | AdmissionRequest)[]) =>
-    former.withEnded(await livesOf(temporal, operations), quietMs, signalOf());
+  const livesNow = async (holders: readonly Holder[], asking: readonly AdmissionRequest[] = []) => {
+    const lives = await livesOf(temporal, [...holders, ...asking]);
+    return former.withEnded(lives, { holders, closingMs: quietMs }, signalOf());
+  };
   return {
     /**
      * Brings the zone to where nothing more changes: who has closed lets it go, who may work now comes in. Of two
@@ -61,7 +63,7 @@ export const keeperActs = (
           );
           if (isForeign(holding, namespace) && !present.some(isAdoption))
             return keptElsewhere(holding, requests);
-          const found = await livesNow([...holders, ...present]);
+          const found = await livesNow(holders, present);
           awaitEnd(ending, found);
           const over = isHeld(holding) ? holders.filter(isOver) : holders;
           const lives = over.length === 0 ? found : await withGivenUp(temporal, over, found, quietMs);

@@ -1,10 +1,13 @@
 /** Temporal is lost, or its database brought back as it was: real servers over one zone store, one after the other. */
-import type { WorkflowHandle } from '@temporalio/client';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
+import { Client, type WorkflowHandle } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
+import { formerTimes } from '../../activities/acts/former.ts';
+import { operationFolder } from '../../domain/kept-text.ts';
 import { KeeperStage, openStore, type Store } from './keeper-stage.ts';
 
 suite('a zone whose Temporal', () => {
@@ -86,6 +89,19 @@ suite('a zone whose Temporal', () => {
       stage.letAct(next);
       assert.equal(await next.result(), 5, 'the zone is free');
     });
+  });
+
+  test('takes for running what has ended this very second: only who holds the zone is given time to close', async () => {
+    const { bucket, cloud } = store;
+    for (const operation of ['holds.1', 'asks.1']) {
+      const record = { Bucket: bucket, Key: `${operationFolder(operation)}1.json`, Body: '{}' };
+      await cloud.clients.s3.send(new PutObjectCommand(record));
+    }
+    const lives = new Map(['holds.1', 'asks.1', 'works.1'].map((one) => [one, 'at work'] as const));
+    const holders = [{ operation: 'holds.1', workflowId: 'holds', firstRunId: '1', type: 'ToyHolder' }];
+    const former = formerTimes(cloud.clients, new Client(), bucket);
+    const found = await former.withEnded(lives, { holders, closingMs: 3_600_000 }, AbortSignal.timeout(60_000));
+    assert.deepEqual([...found.values()], ['at work', 'lost', 'at work']);
   });
 
   test('is brought back in the middle of an operation that works still: it goes on under its lease', async () => {
