@@ -12,7 +12,8 @@ import { changeRequest, mustChange } from './services/change.ts';
 import type { ServicesGround } from './services/ground.ts';
 import type { Running } from './services/record.ts';
 import type { ServicesSpec } from './services/spec.ts';
-import { machineFolder, planJoin } from './zone/join.ts';
+import { planJoin } from './zone/join.ts';
+import { ofMachine } from './zone/machine-names.ts';
 import { planLabels } from './zone/label.ts';
 import type { UserDataOf } from './zone/machine-steps.ts';
 import { aboutZone, partsOf, type ZoneManifest } from './zone/manifest.ts';
@@ -108,7 +109,7 @@ export const planners = {
 
   NodeRemove: async ({ zone, machine, ...request }: InputOf<'NodeRemove'>, { sources }: PlanMeans) => {
     const manifest = await sources.manifest(zone);
-    const parts = partsOf(manifest, { prefixes: [machineFolder(machine)] });
+    const parts = partsOf(manifest, ofMachine(machine));
     return planRemove(aboutZone(manifest), parts, { machine, ...request });
   },
 

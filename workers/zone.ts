@@ -9,11 +9,13 @@ import { asking } from '../activities/cloud/asking.ts';
 import { overfullMetric } from '../activities/cloud/measuring.ts';
 import { fenceReader, LONGEST_REQUEST_MS, permitsOf } from '../activities/cloud/fences.ts';
 import { limitCoordination } from '../activities/services/coordination.ts';
+import { keepHostGroups } from '../activities/services/host-groups.ts';
 import { createZoneActivities } from '../activities/zone.ts';
 import { isMonitored, LOCAL_METRICS } from '../domain/machines/monitoring.ts';
 import { WORK_SOURCE } from '../domain/machines/zone-worker.ts';
 import { MACHINE_CONFIG_PATH, parseMachineConfig, settingsIn } from '../domain/machine-config.ts';
 import { authorityProfile, type AuthorityId } from '../domain/pki/authorities.ts';
+import { reasonOf } from '../domain/reasons/failure.ts';
 import type { AnyActivities } from './host.ts';
 import { keepLimited } from './keep-limited.ts';
 import { say, withStep } from './log.ts';
@@ -97,6 +99,9 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerProcess = {}): 
     () => limitCoordination(access.discovery),
     isMonitored(config) ? overfullMetric(Runtime.instance().metricMeter) : undefined,
     ended.signal,
+  );
+  void keepHostGroups(access, ended.signal, (error) =>
+    say({ level: 'WARN', message: 'cannot write the hosts of services', error: reasonOf(error) }),
   );
   await worker.run();
   ended.abort();

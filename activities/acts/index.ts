@@ -1,6 +1,7 @@
 import type { Clients } from '../cloud/clients.ts';
 import type { Effects } from '../frame/effect-types.ts';
 import type { ActivitySettings } from '../settings.ts';
+import { amendActs } from './amend.ts';
 import { backupsActs } from './backups.ts';
 import { bakeActs } from './bake.ts';
 import { environmentActs } from './environment.ts';
@@ -14,6 +15,7 @@ import { storeActs } from './store.ts';
 
 /** Activities that change something and have no undo: each needs the lease of its operation. */
 export const createActs = (clients: Clients, effects: Partial<Effects>, settings: ActivitySettings) => ({
+  ...amendActs(effects),
   ...backupsActs(clients),
   ...bakeActs(clients),
   ...environmentActs(clients),

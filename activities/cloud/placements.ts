@@ -59,6 +59,17 @@ const workerOf = (node: V1Node): WorkerNode => ({
   groups: groupsIn(labelsOf(node)),
 });
 
+/** Host groups: for each service the machines that it is placed on, as they are called in the zone. */
+export async function hostGroups({ core }: Cluster): Promise<ReadonlyMap<string, readonly string[]>> {
+  const groups = new Map<string, string[]>();
+  for (const node of (await core.listNode()).items) {
+    const host = `${workerOf(node).machine}.zone.local`;
+    for (const service of servicesIn(labelsOf(node)))
+      groups.set(service, [...(groups.get(service) ?? []), host].toSorted());
+  }
+  return groups;
+}
+
 /** Services, each with the name of the node that steps in for another. */
 export type Successors = Readonly<Record<string, string>>;
 

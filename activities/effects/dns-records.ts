@@ -19,11 +19,16 @@ type Ref = RefOf<'dns-records'>;
 
 /** Records bear no tags: the zone with name and type is their natural name, and their values say whose they are. */
 export function dnsRecordsEffect({ route53 }: Pick<Clients, 'route53'>): Effect<Plan, Ref> {
-  const change = async (plan: Plan, Action: 'CREATE' | 'UPSERT', signal: AbortSignal): Promise<Ref> => {
-    const changes = plan.records.map((record): Change => ({
-      Action,
-      ResourceRecordSet: recordSetOf(record),
-    }));
+  const change = async (
+    plan: Plan,
+    Action: 'CREATE' | 'UPSERT',
+    signal: AbortSignal,
+    going: readonly ResourceRecordSet[] = [],
+  ): Promise<Ref> => {
+    const changes = [
+      ...going.map((set): Change => ({ Action: 'DELETE', ResourceRecordSet: set })),
+      ...plan.records.map((record): Change => ({ Action, ResourceRecordSet: recordSetOf(record) })),
+    ];
     const changeId = await changeRecords(route53, plan.hostedZoneId, changes, signal);
     return { id: refId(plan), ...(changeId === undefined ? {} : { changeId }) };
   };
@@ -44,6 +49,20 @@ export function dnsRecordsEffect({ route53 }: Pick<Clients, 'route53'>): Effect<
     /** Adopted ones are written again with the same values, to have a change to wait for. */
     complete: async (ref, plan, { signal }) =>
       ref.changeId === undefined ? change(plan, 'UPSERT', signal) : ref,
+
+    /** As one batch: no name is without an answer in between. */
+    async amend(_ref, plan, former, { signal }) {
+      const wanted = plan.records.map(recordSetOf);
+      const going = new Set(former.flatMap(({ records }) => records.map(recordSetOf).map(setKey)));
+      for (const set of wanted) going.delete(setKey(set));
+      const sets = await recordSetsOf(route53, plan.hostedZoneId, signal);
+      return change(
+        plan,
+        'UPSERT',
+        signal,
+        sets.filter((set) => going.has(setKey(set))),
+      );
+    },
 
     async remove(ref, plan, { signal }) {
       const [zoneId = '', names = ''] = ref.id.split('/');
@@ -84,16 +103,18 @@ export function dnsRecordsEffect({ route53 }: Pick<Clients, 'route53'>): Effect<
   };
 }
 
+/** Sets that share a name are told apart by their identifiers. */
+const setKey = ({ Name, Type, SetIdentifier = '' }: ResourceRecordSet): string =>
+  `${recordKey(Name, Type)} ${SetIdentifier}`;
+
 const refId = (plan: Plan): string =>
   `${plan.hostedZoneId}/${plan.records.map(({ name, type }) => recordKey(name, type)).join(',')}`;
 
 /** The planned record sets that exist, each beside what the plan says. */
 function planned(plan: Plan, sets: readonly ResourceRecordSet[]) {
-  const wanted = new Map(
-    plan.records.map((record) => [recordKey(record.name, record.type), recordSetOf(record)]),
-  );
+  const wanted = new Map(plan.records.map(recordSetOf).map((set) => [setKey(set), set]));
   return sets.flatMap((set) => {
-    const record = wanted.get(recordKey(set.Name, set.Type));
+    const record = wanted.get(setKey(set));
     return record ? [{ set, wanted: record }] : [];
   });
 }

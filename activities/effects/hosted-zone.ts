@@ -8,6 +8,7 @@ import {
   type HostedZone,
   type ListHostedZonesByNameCommandInput,
   type Route53Client,
+  type VPCRegion,
 } from '@aws-sdk/client-route-53';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
@@ -32,8 +33,12 @@ export function hostedZoneEffect({ route53 }: Pick<Clients, 'route53'>): Effect<
       const named = await zonesNamed(route53, `${plan.domain}.`, signal);
       const answers = await Promise.all(named.map(({ Id }) => details(given(Id, 'Id'), signal)));
       return answers.flatMap((answer) => {
-        const { HostedZone: zone, DelegationSet: set } = answer ?? {};
-        if (!zone || zone.Config?.PrivateZone) return [];
+        const { HostedZone: zone, DelegationSet: set, VPCs = [] } = answer ?? {};
+        // Each VPC may have a private one of this name.
+        const isHere = plan.vpc
+          ? VPCs.some(({ VPCId }) => VPCId === plan.vpc?.id)
+          : !zone?.Config?.PrivateZone;
+        if (!zone || !(isHere || zone.CallerReference === token)) return [];
         const setId = set?.Id?.split('/').at(-1);
         return {
           ref: { id: idOf(zone), nameServers: serversOf(set?.NameServers) },
@@ -49,7 +54,8 @@ export function hostedZoneEffect({ route53 }: Pick<Clients, 'route53'>): Effect<
         Name: plan.domain,
         CallerReference: token,
         DelegationSetId: plan.delegationSetId,
-        HostedZoneConfig: { Comment: ownerComment(owner) },
+        VPC: plan.vpc && { VPCId: plan.vpc.id, VPCRegion: plan.vpc.region as VPCRegion },
+        HostedZoneConfig: { Comment: ownerComment(owner), ...(plan.vpc && { PrivateZone: true }) },
       });
       const { HostedZone, DelegationSet } = await route53.send(command, { abortSignal: signal });
       return {

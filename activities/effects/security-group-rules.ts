@@ -37,6 +37,16 @@ export function securityGroupRulesEffect({
     /** Incoming and outgoing rules are two calls, so a crash leaves one half. */
     complete: (_ref, plan, { signal }) => authorizeMissing(plan, signal),
 
+    /** New rules first: a peer that is let in by other words is never shut out. */
+    async amend(ref, plan, former, { signal }) {
+      await authorizeMissing(plan, signal);
+      const going = new Set(former.flatMap(plannedRules).map(ruleKey));
+      for (const rule of plannedRules(plan)) going.delete(ruleKey(rule));
+      const rules = (await rulesNow(ref.id, signal)).filter((rule) => going.has(ruleKey(rule)));
+      await unlessGone(revoke(ec2, ref.id, rules, signal));
+      return ref;
+    },
+
     async remove(ref, plan, { signal }) {
       const planned = plan && new Set(plannedRules(plan).map(ruleKey));
       const rules = (await rulesNow(ref.id, signal)).filter((rule) => planned?.has(ruleKey(rule)) ?? true);

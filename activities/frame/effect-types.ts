@@ -31,6 +31,11 @@ export interface Effect<Plan, Ref> {
    * so it must do nothing where nothing is missing. Returns the ref with what it learned.
    */
   complete?(ref: Ref, plan: Plan, context: EffectContext): Promise<Ref>;
+  /**
+   * Makes what is there as `plan` says, and takes away what only `former` plans had; what somebody else has added stays. Runs
+   * any number of times. Absent where a change needs another one.
+   */
+  amend?(ref: Ref, plan: Plan, former: readonly Plan[], context: CallContext): Promise<Ref>;
   /** Unmakes it; succeeds when it is gone already. `plan` is absent in a sweep. */
   remove(ref: Ref, plan: Plan | undefined, context: CallContext): Promise<void>;
   /** Everything of this kind that the scope's tags name; `'with its parent'` where it cannot outlive its parent. */

@@ -6,7 +6,7 @@ import type { MachineFacts } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { authoritiesFolder, profileStep, roleStep } from '../../domain/zone/access-steps.ts';
-import { machineNamed } from '../../domain/zone/join.ts';
+import { machineNamed } from '../../domain/zone/machine-names.ts';
 import { placeMachine } from '../../domain/zone/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/machine-steps.ts';
 import { manifestKey, refsOf, type ZoneManifest } from '../../domain/zone/manifest.ts';

@@ -87,7 +87,7 @@ function listen({ kubernetes, discovery }: ServicesAccess): Heard {
 }
 
 /** A watch ends now and then. Whoever waits looks by itself, too, so that nobody is told why. */
-async function repeated(signal: AbortSignal, watch: () => Promise<void>): Promise<void> {
+export async function repeated(signal: AbortSignal, watch: () => Promise<void>): Promise<void> {
   while (!signal.aborted) {
     await watch().catch(() => undefined);
     await sleep(PAUSE_MS, undefined, { signal }).catch(() => undefined);

@@ -35,6 +35,10 @@ export function addServiceCommands(program: Command): void {
     withRollOptions(
       service.command(name).argument('<zone>', 'e.g. zone03').argument('<service>', 'e.g. web'),
     );
+  const rolling = (name: string): Command =>
+    about(name)
+      .option('--queue', 'while it is rolled already: follow once that roll has ended')
+      .option('--supersede', 'while it is rolled already: take that roll back, and follow then');
 
   plansOperation(
     withApplyOptions(service.command('plan')).description(
@@ -52,7 +56,7 @@ export function addServiceCommands(program: Command): void {
 
   const changes = () => import('../requests/rolling-service-update.ts');
   startsOperation(
-    about('roll')
+    rolling('roll')
       .option('--image <image...>', 'run this image; <container>=<image> where there are several')
       .option('--file <file>', 'take the service as this file has it')
       .description('replace the instances of a service without a lost request'),
@@ -61,13 +65,13 @@ export function addServiceCommands(program: Command): void {
   );
 
   startsOperation(
-    about('restart').description('replace the instances of a service by new ones of the same version'),
+    rolling('restart').description('replace the instances of a service by new ones of the same version'),
     async (sources, zone: string, name: string, wish: RollWish) =>
       (await changes()).prepareRestart(sources, zone, name, wish),
   );
 
   startsOperation(
-    about('scale')
+    rolling('scale')
       .argument('<instances>', 'how many; "all": one for each worker that it may run on')
       .description('start or stop only the instances that are too few or too many'),
     async (sources, zone: string, name: string, count: string, wish: RollWish) =>
@@ -75,7 +79,7 @@ export function addServiceCommands(program: Command): void {
   );
 
   startsOperation(
-    about('rollback')
+    rolling('rollback')
       .option('--to <revision>', 'as "service history" numbers them; the one before without it', count)
       .description('bring a service back to what it was told to be before'),
     async (sources, zone: string, name: string, wish: RollWish & { readonly to?: number }) =>

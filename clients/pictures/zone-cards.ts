@@ -1,6 +1,6 @@
 /** What stands in each subnet of a zone: its machines with what runs on them, and gateways to the world. */
 import { LETTERS, slotAddress, type SubnetName, type ZoneAddresses } from '../../domain/zone/addresses.ts';
-import { machineNamed } from '../../domain/zone/join.ts';
+import { machineNamed } from '../../domain/zone/machine-names.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { MachineView } from '../zones/machines.ts';
 import type { Card, Chip } from './cards.ts';

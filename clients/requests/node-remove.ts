@@ -1,7 +1,7 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { NodeLoad } from '../../domain/zone/drain.ts';
-import { machineFolder } from '../../domain/zone/join.ts';
+import { ofMachine } from '../../domain/zone/machine-names.ts';
 import { aboutZone, partsOf } from '../../domain/zone/manifest.ts';
 import { planRemove, type RemovePlan } from '../../domain/zone/remove.ts';
 import { findZone } from '../zones/find-zone.ts';
@@ -58,7 +58,7 @@ async function planned(
     const message = `Cannot remove ${machine}: it is the last ${role} of "${manifest.zone}"`;
     throw new ClientError(EXIT.refused, message, { expectation: '--last, which says that you mean it' });
   }
-  const parts = partsOf(manifest, { prefixes: [machineFolder(machine)] });
+  const parts = partsOf(manifest, ofMachine(machine));
   const plan = planRemove(aboutZone(manifest), parts, { machine, instanceId, force, last });
   const wanted = ofRole.filter((one) => one.machine === machine);
   const [state] = await withAws(context, (aws) => machineStates(aws, wanted));

@@ -38,10 +38,14 @@ export async function prepareNodeReplace(
     type: 'NodeReplace',
     id: `replace-${manifest.zone}-${machine}`,
     question: inSlot
-      ? `Give the address and the data of ${machine} of ${manifest.domain} to another machine?`
+      ? `Give the slot of ${machine} of ${manifest.domain} to another machine?`
       : `Replace ${machine} of ${manifest.domain} by ${join.machine.name}?`,
     plan: (inSlot
-      ? [removalText(remove, { state }, load), takenOverText(inSlot), joinText(join, costs)]
+      ? [
+          removalText(remove, { state }, load),
+          `then, ${takenOverText(remove, inSlot)}:`,
+          joinText(join, costs),
+        ]
       : [joinText(join, costs), 'once it takes work:', removalText(remove, { state }, load)]
     ).join('\n\n'),
     document: { ...plan, costs, state, load: load ?? null },
@@ -57,7 +61,19 @@ export async function prepareNodeReplace(
   });
 }
 
-const takenOverText = ({ directors }: NonNullable<ReplacePlan['inSlot']>): string =>
-  directors === 1
-    ? 'then, with its address and its data; until that serves the API of the zone does not answer, since there is no other director:'
-    : 'then, with its address and its data, while the other directors serve:';
+/** What a slot keeps, and what the zone is without meanwhile. */
+export function takenOverText(
+  { role }: ReplacePlan['remove'],
+  { directors, borders }: NonNullable<ReplacePlan['inSlot']>,
+): string {
+  if (role === 'border') {
+    const meanwhile =
+      borders === 1
+        ? 'until that serves nobody reaches the zone, since there is no other border'
+        : 'names lead to the other borders meanwhile';
+    return `with its addresses, without the metrics and logs that it has kept; ${meanwhile}`;
+  }
+  return directors === 1
+    ? 'with its address and its data; until that serves the API of the zone does not answer, since there is no other director'
+    : 'with its address and its data, while the other directors serve';
+}

@@ -8,6 +8,9 @@ export interface RollWish {
   readonly soak?: number;
   /** How long each wait may take before it has failed. */
   readonly giveUp?: number;
+  /** While the service is rolled already: to follow that roll, or to take it back and follow then. */
+  readonly queue?: boolean;
+  readonly supersede?: boolean;
 }
 
 /** @throws {InvalidInput} */

@@ -1,19 +1,14 @@
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { changeRequest, changeText, mustChange, type ServiceWish } from '../../domain/services/change.ts';
-import { definitionsOf, mustBeFree } from '../../domain/services/free.ts';
-import type { ServicesGround } from '../../domain/services/ground.ts';
 import { serviceSchema } from '../../domain/services/service.ts';
-import { withoutEffect } from '../../domain/services/shape.ts';
 import { endpointsIn } from '../../domain/services/endpoints.ts';
-import { withRegistrations } from '../../domain/services/registrations.ts';
 import type { ServicesSpec } from '../../domain/services/spec.ts';
 import { parse } from '../../domain/parse.ts';
 import { mustKnow, readGround } from '../services/ground.ts';
 import { readServices, withImages } from '../services/read-services.ts';
-import { withSecretVersions } from '../secrets/with-versions.ts';
 import { readRevisions, revisionBefore } from '../services/revisions.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import { rollOptionsOf, type RollWish } from './roll-options.ts';
+import type { OperationRequest } from './request.ts';
+import type { RollWish } from './roll-options.ts';
+import { requestChange } from './service-change.ts';
 import type { Sources } from './sources.ts';
 
 export interface UpdateWish extends RollWish {
@@ -38,7 +33,7 @@ export async function prepareRollingUpdate(
   const recorded = mustKnow(ground.recorded, service, ground.zone);
   const given = file && endpointsIn(ground, file)[service];
   const spec = withImages(service, given ?? recorded.spec, wish.image ?? []);
-  return requestChange(sources, ground, { service, spec, options: rollOptionsOf(wish) });
+  return requestChange(sources, ground, { service, spec }, wish);
 }
 
 /** New instances of the same specification. @throws {ClientError} when the zone has no such service */
@@ -50,7 +45,7 @@ export async function prepareRestart(
 ): Request {
   const ground = await readGround(sources.context, name);
   const { spec } = mustKnow(ground.recorded, service, ground.zone);
-  return requestChange(sources, ground, { service, spec, restart: true, options: rollOptionsOf(wish) });
+  return requestChange(sources, ground, { service, spec, restart: true }, wish);
 }
 
 /**
@@ -80,7 +75,7 @@ export async function prepareScale(
     num_instances,
     ...(spec.min_available === undefined ? {} : { min_available: least }),
   };
-  return requestChange(sources, ground, { service, spec: scaled, options: rollOptionsOf(wish) });
+  return requestChange(sources, ground, { service, spec: scaled }, wish);
 }
 
 /** @throws {ClientError} when there is no such revision */
@@ -93,29 +88,7 @@ export async function prepareRollback(
   const ground = await readGround(sources.context, name);
   const revisions = await readRevisions(sources.context, ground, service);
   const { spec } = revisionBefore(revisions, ground, service, to);
-  return requestChange(sources, ground, { service, spec, options: rollOptionsOf(wish) });
-}
-
-/** What was recorded is changed as it is: files alone are judged by the rules of this version. */
-async function requestChange({ context }: Sources, ground: ServicesGround, wanted: ServiceWish): Request {
-  const { zone, domain, environment, recorded } = ground;
-  const { service } = wanted;
-  const services = withRegistrations(ground, { [service]: wanted.spec });
-  const given = await withSecretVersions(context, services, `service "${service}"`);
-  const wish = { ...wanted, spec: given[service] ?? wanted.spec };
-  const plan = mustChange(changeRequest(ground, wish, recorded[service]));
-  mustBeFree(zone, { [service]: plan.definition }, definitionsOf(recorded));
-  const notes = withoutEffect(service, wish.spec);
-  return operationRequest({
-    type: 'RollingServiceUpdate',
-    id: `roll-${zone}-${service}`,
-    question: `Change ${service} of ${domain}?`,
-    plan: [changeText(plan, recorded[service]?.spec), ...notes.map((line) => `note: ${line}`)].join('\n'),
-    document: { plan, notes, hash: plan.hash },
-    hash: plan.hash,
-    input: { environment, zone, bucket: context.store.bucket, ...wish },
-    done: rolledText,
-  });
+  return requestChange(sources, ground, { service, spec }, wish);
 }
 
 /** The service as a file has it; absent without one. */
@@ -129,6 +102,3 @@ async function servicesOfFile(
     expectation: '--image or --file; "service restart" replaces instances by the same',
   });
 }
-
-const rolledText = ({ instances, stopped, cut }: ResultOf<'RollingServiceUpdate'>): string =>
-  `${instances} serve; ${stopped === '' ? 'none had to stop' : `${stopped} stopped`}${cut.length > 0 ? `; connections were cut at ${cut.join(', ')}` : ''}`;

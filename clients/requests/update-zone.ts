@@ -3,12 +3,9 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { isSame } from '../../domain/services/same.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { zoneName } from '../../domain/zone/spec.ts';
-import {
-  planUpdate,
-  type UpdateMove,
-  type UpdatePlan,
-  type UpdateRequest,
-} from '../../domain/zone/update.ts';
+import { planUpdate, updateOutline, type UpdatePlan, type UpdateRequest } from '../../domain/zone/update.ts';
+import { ruleChanges } from '../../domain/zone/amend.ts';
+import type { UpdateMove } from '../../domain/zone/update-core.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { table } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
@@ -16,6 +13,7 @@ import { imageOf, refuseOtherPlace, UNBAKED } from '../zones/prepare.ts';
 import { readZoneSpec } from '../zones/read-spec.ts';
 import { bakeRequest } from './bake-ami.ts';
 import { mustBeOffered } from './node-join.ts';
+import { takenOverText } from './node-replace.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 
@@ -64,18 +62,14 @@ function requestOf(
   bucket: string,
 ): OperationRequest<'UpdateZone'> {
   const { zone, environment, domain } = manifest;
-  const { moves, hash } = plan;
-  const isDone = moves.length === 0 && isSame(manifest.spec, wanted.spec);
+  const { rules, moves, hash } = plan;
+  const isSo = rules.length + moves.length === 0;
+  const isDone = isSo && isSame(manifest.spec, wanted.spec);
   return operationRequest({
     type: 'UpdateZone',
     id: `update-${zone}`,
-    question: `Change ${moves.length} workers of ${domain}?`,
-    plan:
-      moves.length === 0
-        ? `The workers of ${domain} are as the file says`
-        : [`${domain}, plan ${hash.slice(0, 12)}`, table(['', 'worker', 'becomes'], moves.map(moveRow))].join(
-            '\n',
-          ),
+    question: `Change ${domain}?`,
+    plan: isSo ? `${domain} is as the file says` : updateText(plan),
     document: plan,
     hash,
     input: { environment, zone, bucket, ...wanted },
@@ -87,10 +81,25 @@ function requestOf(
 
 const namesOf = (machines: readonly string[]): string => machines.join(', ') || 'none';
 
-function moveRow({ join, remove }: UpdateMove): string[] {
+function updateText(plan: UpdatePlan): string {
+  const { domain, hash, rules, moves } = plan;
+  return [
+    `${domain}, plan ${hash.slice(0, 12)}`,
+    ...(updateOutline(plan).backsUp ? ['etcd is backed up first, and the backup is proven'] : []),
+    ...rules.flatMap((one) => [
+      `rules of ${one.owner.role}s:`,
+      ...ruleChanges(one).map((line) => `  ${line}`),
+    ]),
+    ...(moves.length === 0 ? [] : [table(['', 'machine', 'becomes'], moves.map(moveRow))]),
+    ...(moves.some(({ remove }) => remove) ? ['cannot be undone: machines that go are terminated'] : []),
+  ].join('\n');
+}
+
+function moveRow({ join, remove, inSlot }: UpdateMove): string[] {
   if (join === undefined) return ['−', remove?.machine ?? '', 'is removed'];
   const { name, instanceType, availabilityZone } = join.machine;
   const how = `${instanceType} in ${availabilityZone}, image ${join.imageId}`;
+  if (remove && inSlot) return ['±', name, `another machine, ${how}, ${takenOverText(remove, inSlot)}`];
   return remove === undefined
     ? ['+', name, how]
     : ['±', remove.machine, `gives its place to ${name}: ${how}`];

@@ -1,7 +1,7 @@
 /** Machines of a zone as its manifest lists them and as EC2 sees them. */
 import type { Instance } from '@aws-sdk/client-ec2';
 import type { NodeState } from '../../domain/cluster.ts';
-import { machineNamed } from '../../domain/zone/join.ts';
+import { machineNamed } from '../../domain/zone/machine-names.ts';
 import { instanceStep } from '../../domain/zone/machine-steps.ts';
 import { machineNames, refsOf } from '../../domain/zone/manifest.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';

@@ -3,6 +3,7 @@ import {
   CHANGED_KEY,
   coordinationPrefix,
   DEFINITIONS,
+  GROUPS,
   HTTPS,
   MEMBERS,
   NAMES,
@@ -82,7 +83,10 @@ export const routerUser = (instanceId: string): DiscoveryUser => ({
  */
 export const serviceUser = (service: string, isOverfull = false): DiscoveryUser => ({
   name: `service:${service}`,
-  grants: [{ key: coordinationPrefix(service), permission: isOverfull ? 'Read' : 'Readwrite' }],
+  grants: [
+    { key: coordinationPrefix(service), permission: isOverfull ? 'Read' : 'Readwrite' },
+    { key: GROUPS, permission: 'Read' },
+  ],
 });
 
 /** Everything that the check of routers looks at lies below these. */

@@ -2,6 +2,8 @@
 export const MEMBERS = '/members/';
 export const BORDERS = '/borders/';
 export const DEFINITIONS = '/definitions/';
+/** `/groups/<service>`: the hosts that it is placed on, whether they answer or not. */
+export const GROUPS = '/groups/';
 export const NODES = '/nodes/';
 export const SERVICES = '/services/';
 export const ROUTERS = '/routers/';

@@ -2,7 +2,7 @@
  * `*.zone.local`, as CoreDNS reads it from the discovery etcd: SkyDNS's layout, `/skydns/local/zone/web/7` for
  * `7.web.zone.local`. A name above others stands for all of them, in turns.
  */
-import { ROLES, type MachineRole } from '../pki/facts.ts';
+import { ROLES } from '../pki/facts.ts';
 import { NAMES } from './keys.ts';
 import { numbersOf } from './layout.ts';
 import type { Definition, ServiceViews } from './values.ts';
@@ -27,6 +27,12 @@ export const OWN_NODE = 'node';
 export const isMachineName = (label: string): boolean => MACHINE.test(label);
 const MACHINE = new RegExp(`^((${ROLES.join('|')})(-\\d+)?|i-[0-9a-f]+|${ROUTER}|${OWN_NODE})$`);
 
+/** Names that a machine answers to beside its id: `worker` with all of its role, and `worker-2`. */
+export function groupsOf(machine: string): string[] {
+  const role = machine.replace(/-\d+$/, '');
+  return [role, machine, ...(role === 'border' ? [ROUTER] : [])];
+}
+
 /**
  * Keys and values of all names. A service that is called as the container of another has the name.
  *
@@ -42,10 +48,8 @@ export function nameRecords(
     records.set(ZONE + path, JSON.stringify({ host, ...(port && { port }), ttl: NAME_SECONDS }));
   };
   for (const { name, instanceId, privateIp } of machines) {
-    const role = name.replace(/-\d+$/, '') as MachineRole;
     record(instanceId, privateIp);
-    for (const group of [role, name, ...(role === 'border' ? [ROUTER] : [])])
-      record(`${group}/${instanceId}`, privateIp);
+    for (const group of groupsOf(name)) record(`${group}/${instanceId}`, privateIp);
   }
   const taken = new Set(services.keys());
   for (const [service, view] of services) {

@@ -43,6 +43,8 @@ export const servicesOperations = {
       spec: serviceSchema,
       /** New instances also where the ones that run are of the right version. */
       restart: z.boolean().default(false),
+      /** It stands in line behind another roll. What that one leaves is not known, so it is the specification that is approved. */
+      queued: z.boolean().optional(),
     }),
   },
 } as const satisfies Record<string, OperationRow>;

@@ -32,7 +32,7 @@ export const zoneOperations = {
     input: onZone,
   },
   UpdateZone: {
-    summary: 'Bring the workers of a zone to what its file says: join, replace and remove machines',
+    summary: 'Bring a zone to what its file says: open and close ports; join, replace and remove machines',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],

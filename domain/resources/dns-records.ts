@@ -17,11 +17,14 @@ const NAMING: readonly DnsRecord['type'][] = ['NS', 'CNAME', 'SRV'];
 export const zoneFileLines = ({ name, type, ttlSeconds, values }: DnsRecord): string[] =>
   values.map((value) => `${name}. ${ttlSeconds} IN ${type} ${value}${NAMING.includes(type) ? '.' : ''}`);
 
+/** Of a name that several have, each by a set of its own: they are answered in turns. */
+const weighted = z.strictObject({ identifier: z.string(), weight: z.number().int().min(0) }).optional();
+
 /** Record sets of one hosted zone, changed as one batch. */
 export const dnsRecords = resource({
   kind: 'dns-records',
   noun: 'DNS records',
-  plan: z.strictObject({ hostedZoneId: z.string(), records: z.array(dnsRecord).min(1) }),
+  plan: z.strictObject({ hostedZoneId: z.string(), records: z.array(dnsRecord.extend({ weighted })).min(1) }),
   /** `id` is `<hosted zone id>/<names and types>`; `changeId` is what has to reach all name servers. */
   ref: z.object({ id: z.string(), changeId: z.string().optional() }),
   identity: 'name',

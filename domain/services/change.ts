@@ -31,6 +31,10 @@ export interface ServiceWish {
   readonly restart?: boolean;
 }
 
+/** What an approval is given for where it is not known yet what will run until then. */
+export const wishHash = (zone: string, { service, spec, options, restart = false }: ServiceWish): string =>
+  sha256Hex(canonicalJson({ queued: { zone, service, spec, options, restart } }));
+
 export interface ChangeRequest extends RollRequest {
   /** As the service was specified last; absent where nobody knows. */
   readonly specified?: ServiceSpec | undefined;

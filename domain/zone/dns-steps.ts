@@ -2,6 +2,7 @@ import { output, type PlannedStep, type StepName } from '../plan.ts';
 import { machinesOf, type ZoneLayout } from './layout.ts';
 import { DELEGATION_TTL_SECONDS, delegationSetReference } from './naming.ts';
 import { borderAddress } from './network-steps.ts';
+import { privateZoneSteps } from './private-names.ts';
 
 const DELEGATION_SET: StepName<'delegation-set'> = 'dns/delegation-set';
 export const HOSTED_ZONE: StepName<'hosted-zone'> = 'dns/hosted-zone';
@@ -38,6 +39,7 @@ export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
   },
   publicNames(layout),
   ...delegation(layout),
+  ...privateZoneSteps(layout),
 ];
 
 function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {

@@ -1,12 +1,14 @@
 import { InvalidInput, ZonewrightError } from '../errors.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
-import { ROLES, type MachineRole } from '../pki/facts.ts';
+import type { MachineRole } from '../pki/facts.ts';
 import { dependenciesOf, output, type PlannedStep } from '../plan.ts';
 import { DIRECTOR_SLOTS, nodePodRanges, slotsOf } from './addresses.ts';
 import { joiningConfig, withMembers } from './director-steps.ts';
 import { layOutMachines, placeMachine, type MachinePlan, type ZoneLayout } from './layout.ts';
 import { succeedingLabels } from './label.ts';
 import { instanceStep, machineSteps, nodeNameOf, nodeStep, type UserDataOf } from './machine-steps.ts';
+import { machineFolder, machineNamed } from './machine-names.ts';
+import { borderAddressSteps } from './network-steps.ts';
 import type { ZoneSpec } from './spec.ts';
 import {
   aboutZone,
@@ -19,7 +21,7 @@ import {
 } from './manifest.ts';
 
 /** Roles that a machine can join an existing zone in. */
-export const JOINING_ROLES = ['worker', 'director'] as const satisfies readonly MachineRole[];
+export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];
 export type JoiningRole = (typeof JOINING_ROLES)[number];
 
 export interface JoinRequest {
@@ -86,7 +88,7 @@ export function joinSteps(about: ZoneAbout, request: JoinRequest, userDataOf: Us
   const own = machineSteps(layout, (config) =>
     userDataOf(role === 'director' ? joiningConfig(config) : config),
   ).filter(({ step }) => step.startsWith(prefix));
-  const steps = role === 'worker' ? withNode(layout, machine, own) : withMembers(layout, machine, own);
+  const steps = { worker: withNode, director: withMembers, border: withAddress }[role](layout, machine, own);
   const made = new Set(steps.map(({ step }) => step));
   const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();
   return { layout, machine, steps, needs };
@@ -127,18 +129,6 @@ export function planJoin(
   return joinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
 }
 
-/** Steps below it are all of one machine. */
-export const machineFolder = (machine: string): string => `machines/${machine}/`;
-
-/** `worker-2` in its parts; `undefined` for what is no machine's name. */
-export function machineNamed(
-  name: string,
-): { readonly role: MachineRole; readonly slot: number } | undefined {
-  const [, role, slot] = /^([a-z]+)-(0|[1-9]\d{0,3})$/.exec(name) ?? [];
-  const known = ROLES.find((one) => one === role);
-  return known === undefined ? undefined : { role: known, slot: Number(slot) };
-}
-
 /**
  * Kubernetes must know this very instance before the node is asked anything. The Node object is the kubelet's work: it
  * is undone once the machine that could make it again is gone.
@@ -159,12 +149,17 @@ function withNode(layout: ZoneLayout, machine: MachinePlan, steps: readonly Plan
   return [...steps.map(waits), node];
 }
 
+const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly PlannedStep[]) => [
+  ...borderAddressSteps({ ...layout, machines: [machine] }),
+  ...steps,
+];
+
 /** Workers that a zone has addresses for, and pod ranges. */
 export const workerSlots = ({ kubernetes }: Pick<ZoneSpec, 'kubernetes'>): number =>
   Math.min(slotsOf('worker'), nodePodRanges(kubernetes.podCidr));
 
 function slotFor({ zone, spec, machines }: ZoneAbout, { role, machine }: JoinRequest): number {
-  const slots = role === 'director' ? DIRECTOR_SLOTS : workerSlots(spec);
+  const slots = { director: DIRECTOR_SLOTS, border: slotsOf('border'), worker: workerSlots(spec) }[role];
   const taken = new Set(machines);
   if (machine === undefined) {
     const free = Array.from({ length: slots }, (_, at) => at).find((at) => !taken.has(`${role}-${at}`));

@@ -15,6 +15,7 @@ import {
   routeTableStep,
   subnetStep,
 } from './network-steps.ts';
+import { privateNameSteps } from './private-names.ts';
 import { rulesStep, securityGroupStep } from './rules.ts';
 import { slotSteps, takenFromSlot } from './slot-steps.ts';
 
@@ -40,6 +41,7 @@ export const machineSteps = (layout: ZoneLayout, userDataOf: UserDataOf): Planne
     ...slotSteps(layout, machine),
     instance(layout, machine, userDataOf),
     ...(machine.role === 'border' ? [elasticIp(layout, machine)] : []),
+    ...privateNameSteps(layout, machine, output(instanceStep(machine.name))),
     certificates(layout, machine),
     ...podRoutes(layout, machine),
     ...(machine.role === 'director' ? [] : [discovery(layout, machine)]),

@@ -17,6 +17,8 @@ const entrySchema = z.object({
   owner: ownerSchema,
   /** As it was given to the activity: outputs of other steps are filled in. */
   plan: z.unknown(),
+  /** While it is being changed: plans of which it may still have something. */
+  former: z.array(z.unknown()).optional(),
   /** What identifies it; absent until it is known to be there. */
   ref: z.looseObject({ id: z.string() }).optional(),
 });

@@ -57,7 +57,7 @@ export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
   },
 ];
 
-const borderAddressSteps = (layout: ZoneLayout): PlannedStep[] =>
+export const borderAddressSteps = (layout: ZoneLayout): PlannedStep[] =>
   machinesOf(layout, 'border').map(({ name, slot }) => ({
     step: borderAddress(slot),
     kind: 'elastic-ip',

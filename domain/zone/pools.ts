@@ -1,7 +1,7 @@
 /** Which pool each worker of a zone belongs to, by what the manifest says of it. */
 import { canonicalJson } from '../hash.ts';
 import type { PlanOf } from '../resources/index.ts';
-import { machineNamed } from './join.ts';
+import { machineNamed } from './machine-names.ts';
 import { placeMachine } from './layout.ts';
 import { instanceStep } from './machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest } from './manifest.ts';
@@ -17,7 +17,7 @@ export function compareWorkers(next: ZoneManifest): {
   const room = workers.map(({ count }) => count);
   const claims = (machine: string): number[] =>
     workers.flatMap((_, pool) =>
-      isOf(next, machine, pool) && bearsLabels(next, machine, pool) ? [pool] : [],
+      isAsPlaced(next, machine, pool) && bearsLabels(next, machine, pool) ? [pool] : [],
     );
   const take = (pools: readonly number[]): boolean => {
     const pool = pools.find((one) => (room[one] ?? 0) > 0);
@@ -29,7 +29,8 @@ export function compareWorkers(next: ZoneManifest): {
     pools.toSorted((a, b) => labelsIn(next, b).length - labelsIn(next, a).length);
   const others = workersOf(next).filter((machine) => !take(surest(claims(machine))));
   // Whose labels people have changed is of no pool by them.
-  const any = (machine: string) => workers.flatMap((_, pool) => (isOf(next, machine, pool) ? [pool] : []));
+  const any = (machine: string) =>
+    workers.flatMap((_, pool) => (isAsPlaced(next, machine, pool) ? [pool] : []));
   const left = others.filter((machine) => claims(machine).length > 0 || !take(any(machine)));
   const isLike = (machine: string): boolean => any(machine).length > 0;
   return {
@@ -52,12 +53,13 @@ export function bearsLabels(next: ZoneManifest, machine: string, pool: number): 
 export const workersOf = (manifest: ZoneManifest): string[] =>
   machineNames(manifest).filter((name) => machineNamed(name)?.role === 'worker');
 
-/** Labels do not count: people change them on living nodes. */
-function isOf(next: ZoneManifest, machine: string, pool: number): boolean {
+/** True for a machine whose type, image and volume are as the file says. Labels do not count: people change them on living nodes. */
+export function isAsPlaced(next: ZoneManifest, machine: string, pool = 0): boolean {
   const { spec, imageId } = next;
   const is = planOfInstance(next, machine);
   if (is === undefined || instanceOf(next, machine) === undefined) return false;
-  const { instanceType, rootVolume } = placeMachine(spec, 'worker', machineNamed(machine)?.slot ?? 0, pool);
+  const { role = 'worker', slot = 0 } = machineNamed(machine) ?? {};
+  const { instanceType, rootVolume } = placeMachine(spec, role, slot, pool);
   const wanted = { instanceType, imageId, volume: rootVolume };
   return (
     canonicalJson(wanted) ===

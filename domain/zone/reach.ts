@@ -1,4 +1,4 @@
-import { machineNamed } from './join.ts';
+import { machineNamed } from './machine-names.ts';
 import { LETTERS, zoneCidr } from './addresses.ts';
 import { machineNames, refsOf, type ZoneManifest } from './manifest.ts';
 import { borderAddress, natAddress, type Letter } from './network-steps.ts';

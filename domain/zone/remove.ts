@@ -4,7 +4,7 @@ import { nodeName, type MachineRole } from '../pki/facts.ts';
 import type { PlannedStep } from '../plan.ts';
 import type { MemberOf } from '../resources/etcd-member.ts';
 import { membersOf } from './director-steps.ts';
-import { machineFolder, machineNamed } from './join.ts';
+import { machineFolder, machineNamed } from './machine-names.ts';
 import { placeMachine } from './layout.ts';
 import { instanceStep } from './machine-steps.ts';
 import { mustBeActive, refsOf, type ManifestEntry, type ZoneAbout } from './manifest.ts';
@@ -70,6 +70,11 @@ export function planRemove(
     throw refuse(`it is instance "${there ?? 'none'}", expected "${instanceId ?? 'none'}"`);
   const others = about.machines.filter((other) => other !== machine && machineNamed(other)?.role === role);
   if (others.length === 0 && !last) throw refuse(`it is the last ${role}`);
+  // Machines are told at their boot whom to ask for names, and never again.
+  if (role === 'border' && slot === 0 && !last)
+    throw refuse(
+      'all machines ask its address for names first; "zonewright node replace" gives that another machine',
+    );
   const plan = {
     ...{ zone, environment, domain, machine, role, instanceId: instanceId ?? '' },
     ...(role === 'worker' && instanceId !== undefined ? { node: nodeName({ instanceId, role }) } : {}),

@@ -1,31 +1,39 @@
 import { canonicalJson, sha256Hex } from '../hash.ts';
+import type { MachineRole } from '../pki/facts.ts';
 import { dependenciesOf, type PlannedStep } from '../plan.ts';
 import type { Kind } from '../resources/index.ts';
-import { joinPlan, joinSteps, machineNamed, type JoinPlan } from './join.ts';
+import { joinPlan, joinSteps, type JoinPlan } from './join.ts';
+import { machineNamed } from './machine-names.ts';
 import type { UserDataOf } from './machine-steps.ts';
 import { aboutZone, type ManifestEntry, type ZoneManifest } from './manifest.ts';
 import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
 
 /** What goes with a machine; its address, its data and its votes are its slot's. */
-const OF_MACHINE: readonly Kind[] = ['instance', 'machine-certificates'];
+const OF_MACHINE: readonly Kind[] = [
+  'instance',
+  'machine-certificates',
+  'dns-records',
+  'elastic-ip-association',
+  'discovery-member',
+];
 
 export interface InSlotPlan {
   readonly join: JoinPlan;
   readonly remove: RemovePlan;
-  /** How many directors the zone has: of a single one nobody answers meanwhile. */
-  readonly inSlot: { readonly directors: number };
+  /** How many of each the zone has: of a single one nobody answers meanwhile. */
+  readonly inSlot: { readonly directors: number; readonly borders: number };
   readonly hash: string;
 }
 
-/** True for a director whose address and data outlive its machine. */
+/** True for a director whose address and data outlive its machine, and for a border, whose addresses do. */
 export const hasSlot = (parts: readonly ManifestEntry[]): boolean =>
-  parts.some(({ kind, ref }) => kind === 'data-volume' && ref !== undefined);
+  parts.some(({ kind, ref }) => ['data-volume', 'elastic-ip'].includes(kind) && ref !== undefined);
 
 /**
- * Plans another machine for the slot of a director: the old one goes first, since two cannot have one address. The next one finds
- * the data of etcd and is the same member.
+ * Plans another machine for the slot of a director or a border: the old one goes first, since two cannot have one address. The next
+ * director finds the data of etcd and is the same member.
  *
- * @param parts everything that the manifest lists of the director; its machine may be gone
+ * @param parts everything that the manifest lists of the slot; its machine may be gone
  */
 export function planInSlot(
   manifest: ZoneManifest,
@@ -36,13 +44,14 @@ export function planInSlot(
   const about = aboutZone(manifest);
   const { machine } = request;
   const others = about.machines.filter((name) => name !== machine);
-  const all = joinSteps({ ...about, machines: others }, { role: 'director', machine }, userDataOf);
+  const role = machineNamed(machine)?.role ?? 'director';
+  const all = joinSteps({ ...about, machines: others }, { role, machine }, userDataOf);
   const join = joinPlan({ ...all, ...madeAnew(all.steps) }, manifest.made);
   const going = parts.filter(({ kind }) => OF_MACHINE.includes(kind));
   const remove = planRemove(about, parts, { ...request, last: true }, going);
-  const directors = about.machines.filter((name) => machineNamed(name)?.role === 'director').length;
-  const hash = sha256Hex(canonicalJson({ replaceInSlot: [join.hash, remove.hash, directors] }));
-  return { join, remove, inSlot: { directors }, hash };
+  const count = (of: MachineRole) => about.machines.filter((name) => machineNamed(name)?.role === of).length;
+  const hash = sha256Hex(canonicalJson({ replaceInSlot: [join.hash, remove.hash, count(role)] }));
+  return { join, remove, inSlot: { directors: count('director'), borders: count('border') }, hash };
 }
 
 /** Those of a join's steps that make the machine, and what they need of the zone. */

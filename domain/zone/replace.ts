@@ -1,7 +1,8 @@
 import { ZonewrightError } from '../errors.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { PlanOf } from '../resources/index.ts';
-import { JOINING_ROLES, machineFolder, machineNamed, planJoin, type JoinPlan } from './join.ts';
+import { planJoin, type JoinPlan } from './join.ts';
+import { machineNamed, ofMachine } from './machine-names.ts';
 import { admissionStep, instanceStep, type UserDataOf } from './machine-steps.ts';
 import { aboutZone, partsOf, type ManifestEntry, type ZoneManifest } from './manifest.ts';
 import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
@@ -18,7 +19,7 @@ export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
 export interface ReplacePlan {
   readonly join: JoinPlan;
   readonly remove: RemovePlan;
-  /** Of a director that leaves its address and its data to the next one. */
+  /** Of a director or a border that leaves its slot to the next one. */
   readonly inSlot?: InSlotPlan['inSlot'];
   /** What an approval is given for. */
   readonly hash: string;
@@ -35,12 +36,12 @@ export function planReplace(
   { joining, pool, machine, ...request }: ReplaceRequest,
   userDataOf: UserDataOf,
 ): ReplacePlan {
-  const role = JOINING_ROLES.find((one) => one === machineNamed(machine)?.role);
+  const role = machineNamed(machine)?.role;
   if (role === undefined) {
-    const why = `only a ${JOINING_ROLES.join(' or a ')} can join to take its place`;
+    const why = 'it has no such machine';
     throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
   }
-  const parts = partsOf(manifest, { prefixes: [machineFolder(machine)] });
+  const parts = partsOf(manifest, ofMachine(machine));
   if (hasSlot(parts) && (joining ?? machine) === machine)
     return planInSlot(manifest, parts, { machine, ...request }, userDataOf);
   const like = { pool: pool ?? poolOf(manifest, machine, parts), labels: labelsOf(machine, parts) };

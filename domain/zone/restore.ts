@@ -6,7 +6,7 @@ import { canonicalJson, sha256Hex } from '../hash.ts';
 import { dependenciesOf, output, type PlannedStep, type StepName } from '../plan.ts';
 import { roleStep } from './access-steps.ts';
 import { DIRECTOR_SLOTS } from './addresses.ts';
-import { machineFolder, machineNamed } from './join.ts';
+import { machineFolder, machineNamed } from './machine-names.ts';
 import { layOutMachines, placeMachine, type MachinePlan } from './layout.ts';
 import { certificatesStep, instanceStep, machineSteps, type UserDataOf } from './machine-steps.ts';
 import {

@@ -63,6 +63,10 @@ const dns = z
     ttlSeconds: wholeNumber(1, 86_400).default(60),
     /** `automatic` writes the NS records where the parent is in the account; `manual` never does, and waits. */
     delegation: z.enum(['automatic', 'manual']).default('automatic'),
+    privateZone: z.boolean().optional().meta({
+      description:
+        'Names of machines stand in a private hosted zone, too: the resolver of the VPC knows them, without a border.',
+    }),
     forwarding: z
       .strictObject({
         allow: z.array(domainName).max(200).default([]),

@@ -31,6 +31,7 @@ export async function openDns(options: {
     namespace,
     options.unbound,
     options.resolver,
+    route53,
   ).catch(async (error: unknown) => {
     await servers.close();
     throw error;

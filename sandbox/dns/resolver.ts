@@ -2,8 +2,11 @@
  * The recursive resolver of machines: it knows the sandbox's root only, and forgets within seconds, so that a new
  * delegation is seen when it is made.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Route53 } from '../aws/route53/service.ts';
+import type { HostedZone } from '../aws/route53/store.ts';
+import { linkAddresses } from '../network/names.ts';
 import { RESOLVER_SERVICE_ADDRESS, ROOT_NAME_SERVER_ADDRESS } from '../network/model.ts';
 import { NamespaceServer } from './child.ts';
 
@@ -14,17 +17,48 @@ export async function startResolver(
   namespace: string,
   unbound: string,
   address: string,
+  route53: Route53,
 ): Promise<NamespaceServer> {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, 'root.hints'), HINTS);
-  writeFileSync(join(folder, 'unbound.conf'), configuration(folder, address));
+  let views = '';
+  const write = () => {
+    writeFileSync(join(folder, 'next.conf'), configuration(folder, address) + views);
+    renameSync(join(folder, 'next.conf'), join(folder, 'unbound.conf'));
+  };
+  write();
   const server = new NamespaceServer({
     ...{ name: 'unbound', command: unbound, namespace },
     args: ['-d', '-p', '-c', join(folder, 'unbound.conf')],
     ready: /start of service/,
   });
   await server.start();
+  route53.onChange(() => {
+    const next = viewsOf([...route53.store.zones.values()]);
+    if (next === views) return;
+    views = next;
+    write();
+    server.signal('SIGHUP');
+  });
   return server;
+}
+
+/** Private hosted zones, each for who asks through the router of its VPC. Of weighted records all are answered, in any order. */
+function viewsOf(zones: readonly HostedZone[]): string {
+  const views = [...Map.groupBy(zones, ({ vpc }) => vpc?.id)].flatMap(([vpcId, own]) => {
+    if (vpcId === undefined) return [];
+    const records = own.flatMap((zone) => zone.records).filter(({ type }) => type !== 'NS');
+    return [
+      `server:\n  access-control: ${linkAddresses(vpcId).router}/32 allow`,
+      `  access-control-view: ${linkAddresses(vpcId).router}/32 ${vpcId}`,
+      `view:\n  name: ${vpcId}\n  view-first: yes`,
+      ...own.map(({ name }) => `  local-zone: "${name}" static`),
+      ...records.flatMap(({ name, ttl, type, values }) =>
+        values.map((value) => `  local-data: '${name} ${ttl} IN ${type} ${value}'`),
+      ),
+    ];
+  });
+  return views.map((line) => `${line}\n`).join('');
 }
 
 function configuration(folder: string, address: string): string {

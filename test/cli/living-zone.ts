@@ -11,7 +11,7 @@ import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { servicesRecordKey } from '../../domain/services/record.ts';
-import { machineNamed } from '../../domain/zone/join.ts';
+import { machineNamed } from '../../domain/zone/machine-names.ts';
 import { manifestKey, machineNames, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';

@@ -29,6 +29,8 @@ export const answers: Answers = {
   },
   'dns.delegated': ({ nameServers }) => ({ parent: 'prod.example.com', nameServers: [...nameServers] }),
 
+  'part.amend': ({ ref }) => ref,
+
   'image.find': nothing,
   'bake.result': () => ({ ok: true, seconds: 60 }),
 

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { layersOf } from '../../domain/plan.ts';
-import { machineNamed, planJoin, type JoinPlan, type JoinRequest } from '../../domain/zone/join.ts';
+import { planJoin, type JoinPlan, type JoinRequest } from '../../domain/zone/join.ts';
+import { machineNamed } from '../../domain/zone/machine-names.ts';
 import { aboutZone, machineNames, partsOf, withMade, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import { planZone } from '../../domain/zone/plan.ts';
 import { planRemove } from '../../domain/zone/remove.ts';

@@ -59,7 +59,10 @@ test('a director with a slot leaves it to its successor, which the manifest know
   assert.ok(manifest);
   const { join, remove, inSlot } = plan(manifest, 'director-1');
   const [instance, certificates] = join.steps;
-  assert.deepEqual([join.machine.name, inSlot, join.steps.length], ['director-1', { directors: 3 }, 2]);
+  assert.deepEqual(
+    [join.machine.name, inSlot, join.steps.length],
+    ['director-1', { directors: 3, borders: 1 }, 2],
+  );
   assert.deepEqual([instance?.kind, certificates?.kind], ['instance', 'machine-certificates']);
   assert.ok(instance);
   const { networkInterfaceId, volumeId, userData } = instance.plan as PlanOf<'instance'>;

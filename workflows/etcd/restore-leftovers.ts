@@ -1,7 +1,7 @@
 /** What a restore takes away once the zone works again. */
 import { ApplicationFailure } from '@temporalio/workflow';
 import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
-import { machineFolder } from '../../domain/zone/join.ts';
+import { machineFolder } from '../../domain/zone/machine-names.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import type { RestorePlan } from '../../domain/zone/restore.ts';
 import { failLeftover } from '../frame/ending.ts';

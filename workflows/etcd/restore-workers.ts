@@ -2,7 +2,7 @@
  * Workers of a zone whose etcd was brought back: it knows those of its own time. Who left since is forgotten, with the
  * pods that nobody else would give up; who joined since registers anew, which kubelets do at boot only.
  */
-import { machineNamed } from '../../domain/zone/join.ts';
+import { machineNamed } from '../../domain/zone/machine-names.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { admissionStep, instanceStep } from '../../domain/zone/machine-steps.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/manifest.ts';

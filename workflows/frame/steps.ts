@@ -8,7 +8,8 @@ import { mustBeApproved } from './approval.ts';
 import { failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
 import { queueOf } from './queues.ts';
-import { EFFECT, UNDO, wait } from './retries.ts';
+import { deadlineOf, untilReady } from './readiness.ts';
+import { EFFECT, UNDO } from './retries.ts';
 import { goOn, isLong } from './runs.ts';
 import type { UndoEntry } from './undo.ts';
 
@@ -173,8 +174,6 @@ async function applyStep(
 /** What failed so is not repaired: a retry makes a new one, after the old one is gone. */
 const PAST_REPAIR: readonly string[] = ['MachineFailed', 'Broken'] satisfies FailureType[];
 
-/** Images and NAT gateways are known to take up to an hour on a bad day. */
-const READY_GIVE_UP_MS = 2 * 3_600_000;
 /** A machine that has not joined by then will not. */
 const JOIN_GIVE_UP_MS = 30 * 60_000;
 
@@ -182,8 +181,7 @@ const JOIN_GIVE_UP_MS = 30 * 60_000;
 async function createAndSettle(operation: Operation, undo: UndoEntry, summary: string): Promise<Ref> {
   const { account } = operation;
   const { kind, input } = undo;
-  const { noun, waitsFor, readySeconds }: Pick<AnyKind, 'noun' | 'waitsFor' | 'readySeconds'> =
-    resources[kind];
+  const { noun, waitsFor } = resources[kind];
   const taskQueue = queueOf(kind, operation.input.zone);
   const create = () =>
     scheduleActivity<Ref>(`${kind}.create`, [{ ...input, lease: operation.lease }], {
@@ -202,25 +200,9 @@ async function createAndSettle(operation: Operation, undo: UndoEntry, summary: s
         );
   undo.unanswered = false;
   undo.input = { ...input, known: ref } as EffectInput;
-  if (readySeconds === undefined) return ref;
-  const what = `${noun} ${ref.id} to be ready`;
-  await account.during(deadlineOf(what, READY_GIVE_UP_MS), () =>
-    scheduleActivity(`${kind}.ready`, [{ ...input, known: ref }], {
-      ...wait(READY_GIVE_UP_MS),
-      taskQueue,
-      summary: `waiting for ${what}`,
-    }),
-  );
+  await untilReady(operation, kind, input, ref);
   return ref;
 }
-
-type AnyKind = (typeof resources)[Kind] & { readonly waitsFor?: string; readonly readySeconds?: number };
-
-const deadlineOf = (what: string, giveUpMs: number) => ({
-  what,
-  until: new Date(Date.now() + giveUpMs).toISOString(),
-  then: 'a person decides, or the default is taken',
-});
 
 function ownerOf(
   operation: Operation,

@@ -5,6 +5,7 @@ import type { JoinPlan } from '../../domain/zone/join.ts';
 import { admissionStep, instanceStep } from '../../domain/zone/machine-steps.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { approve } from '../frame/approval.ts';
+import { leadTo, routerAnswers } from './border.ts';
 import { directorAnswers, etcdAdmits } from './director-joins.ts';
 import { zoneParts } from '../manifest/manifest.ts';
 import type { Operation } from '../frame/operation.ts';
@@ -48,6 +49,11 @@ export async function joinMachine(
   );
   const answered = await podAnswers(operation, plan, made);
   if (plan.machine.role === 'director') await directorAnswers(operation, plan);
+  if (plan.machine.role === 'border') {
+    const border = { ...place, domain: plan.domain, machine: plan.machine.name };
+    await routerAnswers(operation, border, mustRef(made, instanceStep(border.machine)));
+    await operation.pastReturn(`${border.machine} takes requests`, () => leadTo(operation, manifest, border));
+  }
   await applyPlan(
     operation,
     plan.steps.filter(({ step }) => step === last),

@@ -3,7 +3,7 @@ import { approve } from '../frame/approval.ts';
 import { planned } from '../frame/plan.ts';
 import { declined } from '../frame/questions.ts';
 import { runOperation } from '../frame/run-operation.ts';
-import { replaceInSlot } from './replace-in-slot.ts';
+import { keptBy, mustBeSpared, replaceInSlot } from './replace-in-slot.ts';
 import { joinMachine, type NodeJoinResult } from './node-join.ts';
 import {
   lookAtMachine,
@@ -30,7 +30,15 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
     const { join, remove, hash } = plan;
     const before = await lookAtMachine(operation, input, remove);
     mustBeOff(input, before);
-    if (plan.inSlot) return replaceInSlot(operation, input, plan, before);
+    if (plan.inSlot) {
+      await mustBeSpared(operation, remove, before);
+      await approve(
+        operation,
+        hash,
+        `replace the machine of ${remove.machine}, which keeps ${keptBy(remove)}`,
+      );
+      return replaceInSlot(operation, input, plan, before);
+    }
     const { seen } = before;
     await approve(operation, hash, `join ${join.machine.name}, then ${removalText(remove, seen)}`);
     const joined = await joinMachine(operation, input, join);

@@ -2,11 +2,12 @@ import type { NodeSeen } from '../../activities/looks/nodes.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import { machineFolder } from '../../domain/zone/join.ts';
+import { ofMachine } from '../../domain/zone/machine-names.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/manifest.ts';
 import { drainSteps, NO_RETURN, type RemovePlan } from '../../domain/zone/remove.ts';
 import { blockedText } from '../../domain/zone/drain.ts';
 import { scheduleLook } from '../frame/activities.ts';
+import { leadAway } from './border.ts';
 import { leaveEtcd, refuseBelowQuorum } from './director-leaves.ts';
 import { drainNode } from './drain.ts';
 import { isAlive, takeFromDead } from './machine.ts';
@@ -50,7 +51,7 @@ export async function lookAtMachine(
   { bucket, zone }: Input,
   plan: RemovePlan,
 ): Promise<FoundMachine> {
-  const wanted = { bucket, key: manifestKey(zone), prefixes: [machineFolder(plan.machine)] };
+  const wanted = { bucket, key: manifestKey(zone), ...ofMachine(plan.machine) };
   const parts = await operation.look('manifest.parts', wanted, `reading the parts of ${plan.machine}`);
   const alive = await isAlive(operation, plan);
   return { parts, alive, seen: await look(operation, plan) };
@@ -71,6 +72,7 @@ export async function removeMachine(
       : await empty(operation, plan, { ...seen, uid: seen.uid }, alive, input);
   const isMember = await refuseBelowQuorum(operation, plan);
   const short = await operation.pastReturn(NO_RETURN, async () => {
+    if (plan.role === 'border') await leadAway(operation, manifest, { ...input, ...plan }, alive);
     if (isMember) await leaveEtcd(operation, plan);
     // Of an etcd that answers nobody nothing can be undone either.
     const own = isMember ? parts : parts.filter(({ kind }) => !OF_ETCD.includes(kind));

@@ -1,53 +1,97 @@
-import type { InputOf } from '../../domain/operations.ts';
-import { mustRef } from '../../domain/plan.ts';
+import { mustRef, type Refs } from '../../domain/plan.ts';
 import { instanceStep } from '../../domain/zone/machine-steps.ts';
+import type { ManifestEntry } from '../../domain/zone/manifest.ts';
+import type { RemovePlan } from '../../domain/zone/remove.ts';
 import type { ReplacePlan } from '../../domain/zone/replace.ts';
-import { approve } from '../frame/approval.ts';
 import type { Operation } from '../frame/operation.ts';
 import { applyPlan } from '../frame/steps.ts';
-import { zoneParts } from '../manifest/manifest.ts';
+import { zoneParts, type ZoneParts } from '../manifest/manifest.ts';
 import { purgeEvidence } from '../manifest/parts.ts';
+import { leadAway, leadTo, routerAnswers } from './border.ts';
 import { directorAnswers } from './director-joins.ts';
 import { refuseUnlessSpared } from './director-leaves.ts';
 import type { FoundMachine } from './remove-machine.ts';
 import { unmake } from './unmake-machine.ts';
 
+/** What a slot keeps for its next machine. */
+export const keptBy = ({ role }: RemovePlan): string =>
+  role === 'border' ? 'its addresses' : 'its address and its data';
+
+/** Refuses a director without which etcd decides nothing. One that is off is missed already. */
+export async function mustBeSpared(
+  operation: Operation,
+  remove: RemovePlan,
+  { alive }: FoundMachine,
+): Promise<void> {
+  if (alive && remove.role === 'director') await refuseUnlessSpared(operation, remove);
+}
+
+/** Only a border can write there, and the zone may have none but the one that comes. */
+const isInDiscovery = ({ kind }: Pick<ManifestEntry, 'kind'>): boolean => kind === 'discovery-member';
+
 /**
- * Gives the address and the data of a director to another machine. The old one goes first. When no other can be had, the slot
- * waits for the next attempt, and etcd misses one member.
+ * Gives the slot of a director or a border to another machine. The old one goes first. When no other can be had, the slot waits for
+ * the next attempt.
  */
 export async function replaceInSlot(
   operation: Operation,
-  input: InputOf<'NodeReplace'>,
-  { join, remove, hash, inSlot }: ReplacePlan,
-  { parts, alive }: FoundMachine,
+  { bucket }: { readonly bucket: string },
+  { join, remove, inSlot }: Omit<ReplacePlan, 'hash'>,
+  found: FoundMachine,
 ) {
-  const { zone, machine, instanceId } = remove;
-  // One that is off is missed already.
-  const mustBeSpared = async () => void (alive && (await refuseUnlessSpared(operation, remove)));
-  await mustBeSpared();
-  await approve(operation, hash, `replace the machine of ${machine}, which keeps its address and its data`);
-  const manifest = zoneParts(operation, input, join.steps);
+  const { zone, domain, machine, instanceId, role } = remove;
+  const place = { bucket, zone, domain, machine };
+  const manifest = zoneParts(operation, place, join.steps);
   await manifest.hold();
-  await mustBeSpared();
-  const going = parts.filter(({ step }) => remove.parts.some((part) => part.step === step));
-  const stays = `the old machine of ${machine} is gone, its address and its data are kept for the next one`;
+  await mustBeSpared(operation, remove, found);
+  const going = found.parts.filter(({ step }) => remove.parts.some((part) => part.step === step));
+  const stays = `the old machine of ${machine} is gone, ${keptBy(remove)} are kept for the next one`;
   await operation.pastReturn(stays, async () => {
-    await operation.orDecide(`removing the old machine of ${machine}`, () =>
-      unmake(operation, remove, going),
+    if (role === 'border') await leadAway(operation, manifest, place, found.alive);
+    await takeAway(
+      operation,
+      manifest,
+      remove,
+      going.filter((part) => !isInDiscovery(part)),
     );
-    await manifest.forget(going.map(({ step }) => step));
     await purgeEvidence(operation, zone, going);
   });
-  const refs = new Map(Object.entries(join.uses));
-  const made = await applyPlan(operation, join.steps, { ledger: manifest, refs });
-  // Without it there would be none: what is wrong from here on is for people to look at.
-  operation.keep(`${machine} has another machine`);
-  await directorAnswers(operation, join, inSlot?.directors);
-  const { privateIp } = join.machine;
-  return {
+  const make = (steps: typeof join.steps, refs: Refs) =>
+    applyPlan(operation, steps, { ledger: manifest, refs });
+  const made = await make(
+    join.steps.filter((step) => !isInDiscovery(step)),
+    new Map(Object.entries(join.uses)),
+  );
+  const joined = {
     zone,
-    joined: { zone, machine, instanceId: mustRef(made, instanceStep(machine)), privateIp },
-    removed: { zone, machine, instanceId, removed: going.length, evicted: 0 },
+    machine,
+    instanceId: mustRef(made, instanceStep(machine)),
+    privateIp: join.machine.privateIp,
   };
+  // Without it there would be none: what is wrong from here on is for people to look at.
+  const hasAnother = `${machine} has another machine`;
+  operation.keep(hasAnother);
+  if (role === 'director') await directorAnswers(operation, join, inSlot?.directors);
+  else {
+    await operation.pastReturn(hasAnother, async () => {
+      await takeAway(operation, manifest, remove, going.filter(isInDiscovery));
+      await make(join.steps, made);
+      operation.keep(hasAnother);
+      await routerAnswers(operation, place, joined.instanceId);
+      await leadTo(operation, manifest, place);
+    });
+  }
+  return { zone, joined, removed: { zone, machine, instanceId, removed: going.length, evicted: 0 } };
+}
+
+async function takeAway(
+  operation: Operation,
+  manifest: ZoneParts,
+  remove: RemovePlan,
+  parts: readonly ManifestEntry[],
+): Promise<void> {
+  await operation.orDecide(`removing the old machine of ${remove.machine}`, () =>
+    unmake(operation, remove, parts),
+  );
+  await manifest.forget(parts.map(({ step }) => step));
 }

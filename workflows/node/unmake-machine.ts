@@ -7,16 +7,17 @@ import type { Operation } from '../frame/operation.ts';
 import { unwind } from '../frame/undo.ts';
 import { undoOfPart } from '../manifest/parts.ts';
 
+const LAYERS: Partial<Record<Kind, number>> = { instance: 3, node: 2, 'elastic-ip': 0 };
+
 /** The machine first: what runs could register again. Then its node, then what led to it. */
 export async function unmake(
   operation: Operation,
   plan: RemovePlan,
   parts: readonly ManifestEntry[],
 ): Promise<void> {
-  const layerOf = (kind: Kind): number => (kind === 'instance' ? 3 : kind === 'node' ? 2 : 1);
   const { zone } = plan;
   const entries = [...parts, ...nodeEntry(plan, parts)].map((part) =>
-    undoOfPart(part, layerOf(part.kind), zone),
+    undoOfPart(part, LAYERS[part.kind] ?? 1, zone),
   );
   const stuck = await unwind(entries, operation);
   if (stuck.length > 0) throw failLeftover(operation, stuck, []);

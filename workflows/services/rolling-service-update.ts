@@ -1,6 +1,6 @@
 import type { FoundService } from '../../activities/services/found.ts';
 import { operations } from '../../domain/operations.ts';
-import { isRoll } from '../../domain/services/change.ts';
+import { isRoll, wishHash } from '../../domain/services/change.ts';
 import { generationsOf, type RecordedService, type Running } from '../../domain/services/record.ts';
 import { isSame } from '../../domain/services/same.ts';
 import { approve } from '../frame/approval.ts';
@@ -16,6 +16,8 @@ import { rollService, type RollResult } from './roll.ts';
 export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
   runOperation(operations.RollingServiceUpdate, raw, async (operation, input) => {
     const { zone, bucket, service } = input;
+    const what = `roll ${service} of ${zone}`;
+    if (input.queued) await approve(operation, wishHash(zone, input), what);
     const named = { bucket, zone, services: [service] };
     const [ground, found] = await sideBySide(
       operation.look('services.ground', named, `reading what ${zone} has`),
@@ -26,7 +28,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
     await correctRecord(keeper, ground.recorded, { [service]: found });
     const running = plainly(found);
     const plan = await planned(operation, 'RollingServiceUpdate', { ...input, running });
-    await approve(operation, plan.hash, `roll ${service} of ${zone}`);
+    await approve(operation, plan.hash, what);
     return isRoll(plan)
       ? rollService(operation, plan, found, keeper)
       : adjustService(operation, plan, found, keeper);

@@ -6,8 +6,8 @@ export const ETCDCTL = ['env', 'ETCDCTL_API=3', 'etcdctl', '-w', 'json'] as cons
 
 /** What agents say anew whenever they like. */
 const VOLATILE = new Set(['revision', 'drained', 'at', 'uid', 'bootId']);
-/** A revision, whenever something changed; and names, which follow what is there in their own time. */
-const NOT_COMPARED = ['/projector/changed', '/skydns/'];
+/** A revision, whenever something changed; and names and groups, which follow what is there in their own time. */
+const NOT_COMPARED = ['/projector/changed', '/skydns/', '/groups/'];
 
 /** Where a zone's discovery etcd is and as whom it is asked, for `etcdctl` on its border; nothing where it has none. */
 export async function discoveryAccess(border: Machine): Promise<string[] | undefined> {

@@ -5,7 +5,8 @@ import { readGroundIn } from '../../../clients/services/ground.ts';
 import { recordSetsOf } from '../../../clients/zones/environment.ts';
 import { lookAtFoundZone } from '../../../clients/zones/look.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
-import { machineFolder, planJoin, type JoiningRole } from '../../../domain/zone/join.ts';
+import { planJoin, type JoiningRole } from '../../../domain/zone/join.ts';
+import { ofMachine } from '../../../domain/zone/machine-names.ts';
 import { planLabels } from '../../../domain/zone/label.ts';
 import { instanceStep } from '../../../domain/zone/machine-steps.ts';
 import { aboutZone, partsOf, refsOf } from '../../../domain/zone/manifest.ts';
@@ -46,7 +47,7 @@ const remove = (machine: string): ZoneStep => ({
   prepare: async (lab, zone, run) => {
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
-    const parts = partsOf(manifest, { prefixes: [machineFolder(machine)] });
+    const parts = partsOf(manifest, ofMachine(machine));
     const instanceId = refsOf(parts).get(instanceStep(machine))?.id;
     const request = { machine, instanceId, force: false, last: false };
     const { hash } = planRemove(aboutZone(manifest), parts, request);

@@ -1,0 +1,34 @@
+import { scheduleActivity } from '@temporalio/workflow';
+import { resources, type Kind } from '../../domain/resources/index.ts';
+import type { Owner } from '../../domain/resources/resource.ts';
+import type { Operation } from './operation.ts';
+import { queueOf } from './queues.ts';
+import { wait } from './retries.ts';
+
+/** Images and NAT gateways are known to take up to an hour on a bad day. */
+const READY_GIVE_UP_MS = 2 * 3_600_000;
+
+/** Waits until what was made or changed can be used; at once for kinds that always can. */
+export async function untilReady(
+  operation: Operation,
+  kind: Kind,
+  input: { readonly owner: Owner; readonly plan: unknown },
+  known: { readonly id: string },
+): Promise<void> {
+  const { noun, readySeconds } = resources[kind];
+  if (readySeconds === undefined) return;
+  const what = `${noun} ${known.id} to be ready`;
+  await operation.account.during(deadlineOf(what, READY_GIVE_UP_MS), () =>
+    scheduleActivity(`${kind}.ready`, [{ ...input, known }], {
+      ...wait(READY_GIVE_UP_MS),
+      taskQueue: queueOf(kind, operation.input.zone),
+      summary: `waiting for ${what}`,
+    }),
+  );
+}
+
+export const deadlineOf = (what: string, giveUpMs: number) => ({
+  what,
+  until: new Date(Date.now() + giveUpMs).toISOString(),
+  then: 'a person decides, or the default is taken',
+});

@@ -1,0 +1,77 @@
+/** A border gets requests only while its router answers: the zone's public names follow. */
+import { ApplicationFailure, sleep } from '@temporalio/workflow';
+import type { FailureType } from '../../domain/errors.ts';
+import type { PlanOf } from '../../domain/resources/index.ts';
+import { amended } from '../../domain/zone/amend.ts';
+import { withBorder, withoutBorder } from '../../domain/zone/borders.ts';
+import { PUBLIC_NAMES } from '../../domain/zone/dns-steps.ts';
+import { ofMachine } from '../../domain/zone/machine-names.ts';
+import type { Operation } from '../frame/operation.ts';
+import type { Ledger } from '../frame/steps.ts';
+import { amendPart } from '../manifest/amend.ts';
+import { partsOfSteps } from '../manifest/parts.ts';
+
+export interface Border {
+  readonly bucket: string;
+  readonly zone: string;
+  readonly domain: string;
+  /** `border-1` */
+  readonly machine: string;
+}
+
+/** The gate of a border: its own router has loaded what there is to route. */
+export async function routerAnswers(
+  operation: Operation,
+  { zone, machine }: Border,
+  instanceId: string,
+): Promise<void> {
+  const what = `the router of ${machine} to answer`;
+  await operation.orDecide(what, async () => {
+    const { silent } = await operation.within('discovery.loaded', { revision: 0 }, { what, zone });
+    const type: FailureType = 'GateFailed';
+    if (silent.includes(instanceId))
+      throw ApplicationFailure.nonRetryable(`Cannot use ${machine}: its router is silent`, type);
+  });
+}
+
+export async function leadTo(operation: Operation, manifest: Ledger, border: Border): Promise<void> {
+  await lead(operation, manifest, border, withBorder, `leading the zone's names to ${border.machine}`);
+}
+
+/** @param isAlive it still answers who remembers its address, so these are waited for */
+export async function leadAway(
+  operation: Operation,
+  manifest: Ledger,
+  border: Border,
+  isAlive: boolean,
+): Promise<void> {
+  const { machine } = border;
+  const names = await lead(operation, manifest, border, withoutBorder, `leading names away from ${machine}`);
+  if (names === undefined || !isAlive) return;
+  const ms = 1_000 * Math.max(...names.records.map(({ ttlSeconds }) => ttlSeconds));
+  const what = `resolvers to forget the address of ${machine}`;
+  const until = new Date(Date.now() + ms).toISOString();
+  await operation.account.during({ what, until, then: 'it goes' }, () => sleep(ms, { summary: what }));
+}
+
+/** @returns the names, where they have changed */
+async function lead(
+  operation: Operation,
+  manifest: Ledger,
+  border: Border,
+  change: typeof withBorder,
+  summary: string,
+): Promise<PlanOf<'dns-records'> | undefined> {
+  const { machine, domain } = border;
+  const steps = [PUBLIC_NAMES, ...(ofMachine(machine).steps ?? [])];
+  const parts = await partsOfSteps(operation, border, steps, "reading the zone's names");
+  const part = parts.find(({ step }) => step === PUBLIC_NAMES);
+  const publicIp = parts.find(({ kind }) => kind === 'elastic-ip')?.ref?.['publicIp'];
+  // One that was only begun has no address that anybody knows.
+  if (part === undefined || typeof publicIp !== 'string') return undefined;
+  const names = change(part.plan as PlanOf<'dns-records'>, { name: `${machine}.${domain}`, publicIp });
+  const amendment = amended(part, names);
+  if (amendment === undefined) return undefined;
+  await amendPart(operation, manifest, amendment, summary);
+  return names;
+}
