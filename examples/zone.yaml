@@ -39,6 +39,8 @@ workers:
     labels:
       example.com/pool: general
 
+# selfReplace: {} # machines that are off or silent are replaced without asking: docs/watch.md
+
 # https: # public names by HTTPS, with certificates from Let's Encrypt: docs/https.md
 #   contact: ops@example.com
 #   challenge: dns # one certificate for all names
@@ -51,6 +53,7 @@ workers:
 
 dns:
   ttlSeconds: 60
+  # privateZone: true # the resolver of the VPC knows the names of machines, too
 
 # resources: # manifests of what runs from the start: docs/operations/create-zone.md
 #   - { name: web, path: resources/team-web.yaml }

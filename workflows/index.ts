@@ -2,6 +2,7 @@
 export { adoptZone as AdoptZone } from './zone/adopt-zone.ts';
 export { applyServices as ApplyServices } from './services/apply-services.ts';
 export { bakeAmi as BakeAmi } from './image/bake-ami.ts';
+export { checkDrift as CheckDrift } from './zone/check-drift.ts';
 export { cleanUp as CleanUp } from './environment/clean-up.ts';
 export { createZone as CreateZone } from './zone/create-zone.ts';
 export { etcdRestore as EtcdRestore } from './etcd/etcd-restore.ts';
@@ -19,6 +20,7 @@ export {
   lookAtClusterMade as LookAtClusterMade,
   lookAtDiscovery as LookAtDiscovery,
   lookAtFoundZone as LookAtFoundZone,
+  lookAtHealth as LookAtHealth,
   lookAtLostZone as LookAtLostZone,
   lookAtNode as LookAtNode,
   lookAtService as LookAtService,

@@ -1,9 +1,18 @@
-import { RebootInstancesCommand } from '@aws-sdk/client-ec2';
+import { RebootInstancesCommand, StopInstancesCommand } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import type { Clients } from '../cloud/clients.ts';
 import { asActivity } from '../frame/failures.ts';
 
 export const instanceActs = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
+  /** Switches off a machine that would not hear a request to halt. */
+  'instance.switch-off': asActivity(
+    'switch off instance',
+    async ({ instanceId }: { readonly instanceId: string }) => {
+      const abortSignal = Context.current().cancellationSignal;
+      await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId], Force: true }), { abortSignal });
+    },
+  ),
+
   /** Boots a machine again. A repeat boots it once more, which nobody may mind who asks for it. */
   'instance.reboot': asActivity(
     'reboot instance',

@@ -1,8 +1,10 @@
+import { DeleteObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
-import { ScheduleAlreadyRunning, type Client } from '@temporalio/client';
+import { ScheduleAlreadyRunning, WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { scheduleOptions } from '../../domain/schedules.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
-import { WATCH_TYPE, watchOptions } from '../../domain/zone/watch.ts';
+import type { ZoneSpec } from '../../domain/zone/spec.ts';
+import { WATCH_TYPE, watchId, watchKey, watchOptions } from '../../domain/zone/watch.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { readSchedules, readWatch } from '../cloud/kept.ts';
 import { mayChange } from '../cloud/leave.ts';
@@ -17,12 +19,50 @@ export interface Revived {
   readonly schedules: readonly string[];
 }
 
+interface WatchWanted extends Pick<ZoneSpec, 'selfReplace'> {
+  readonly zone: string;
+  readonly approvedBy: string;
+}
+
 /** What lives in Temporal for as long as a zone does, and is begun again where Temporal has forgotten it. */
 export const revivalActs = (
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
+  /** Has the zone watched as its file says, in the place of any other watch; by nobody without `selfReplace`. */
+  'zone.watched': asActivity(
+    'begin or end the watch',
+    async ({ zone, selfReplace, approvedBy }: WatchWanted) => {
+      const signal = Context.current().cancellationSignal;
+      const Key = watchKey(zone);
+      if (selfReplace === undefined) {
+        await s3.send(new DeleteObjectCommand({ Bucket: bucket, Key }), { abortSignal: signal });
+        await mayChange('TerminateWorkflowExecution');
+        await temporal.workflow
+          .getHandle(watchId(zone))
+          .terminate(`ended by ${approvedBy}`)
+          .catch((error: unknown) => {
+            if (!(error instanceof WorkflowNotFoundError)) throw error;
+          });
+        return;
+      }
+      const { environment, createdAt } = (
+        await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal)
+      ).manifest;
+      const { afterSeconds, most } = selfReplace;
+      const watch = { zone, environment, bucket, createdAt, approvedBy, most, afterMs: afterSeconds * 1_000 };
+      await s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body: JSON.stringify(watch) }), {
+        abortSignal: signal,
+      });
+      await mayChange('StartWorkflowExecution');
+      await temporal.workflow.start(WATCH_TYPE, {
+        ...watchOptions(watch),
+        workflowIdConflictPolicy: 'TERMINATE_EXISTING',
+      });
+    },
+  ),
+
   /** What is there already stays as it is. */
   'zone.revive': asActivity(
     'begin watch and schedules again',

@@ -12,6 +12,8 @@ export interface Found<Ref> {
    * when it is only half made, as a crash leaves it: `complete` makes the rest.
    */
   readonly mismatch: readonly string[];
+  /** What of the plan is not there, since it is half made or somebody has taken it away. */
+  readonly lacks?: readonly string[];
   /** On its way out: never adopted, and a removal waits until it is gone. */
   readonly leaving?: boolean;
 }

@@ -81,3 +81,7 @@ export function given<T>(value: T | undefined, field: string): T {
   if (value !== undefined) return value;
   throw new ZonewrightError('CloudUnavailable', `Cannot read the answer of AWS: it has no "${field}"`);
 }
+
+/** The part of `Found` that says what is missing; empty where nothing is. */
+export const lacking = (lacks: readonly string[] = []): Pick<Found<unknown>, 'lacks'> =>
+  lacks.length === 0 ? {} : { lacks };

@@ -11,7 +11,7 @@ import {
   recordSetsOf,
   valuesOf,
 } from '../cloud/record-sets.ts';
-import { differences, given } from '../cloud/tags.ts';
+import { differences, given, lacking } from '../cloud/tags.ts';
 import type { Effect } from '../frame/effect-types.ts';
 
 type Plan = PlanOf<'dns-records'>;
@@ -40,7 +40,13 @@ export function dnsRecordsEffect({ route53 }: Pick<Clients, 'route53'>): Effect<
       const mismatch = there.flatMap(({ set, wanted }) =>
         differences({ [recordKey(set.Name, set.Type)]: [valuesOf(set), valuesOf(wanted)] }),
       );
-      return [{ ref: { id: refId(plan) }, owned: mismatch.length === 0, attempt: 0, mismatch }];
+      const keys = new Set(sets.map(setKey));
+      const lacks = plan.records
+        .filter((record) => !keys.has(setKey(recordSetOf(record))))
+        .map(({ name }) => name);
+      return [
+        { ref: { id: refId(plan) }, owned: mismatch.length === 0, attempt: 0, mismatch, ...lacking(lacks) },
+      ];
     },
 
     /** CREATE refuses what exists; an UPSERT would write over somebody else's. */

@@ -11,7 +11,7 @@ import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { orAbsent, unlessGone, unlessNowhere } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { allPages } from '../../domain/pages.ts';
-import { foundByTags, given, inScope, leftoverOf, tagList, tagsOf } from '../cloud/tags.ts';
+import { foundByTags, lacking, given, inScope, leftoverOf, tagList, tagsOf } from '../cloud/tags.ts';
 import type { Effect } from '../frame/effect-types.ts';
 import { IAM_PATH } from './role.ts';
 
@@ -28,12 +28,11 @@ export function instanceProfileEffect({
       const profile = await get(plan.profileName, signal);
       if (!profile) return [];
       const role = profile.Roles?.[0]?.RoleName;
-      return [
-        foundByTags(owner, profile.Tags, refOf(profile), {
-          path: [profile.Path, IAM_PATH],
-          role: [role ?? plan.roleName, plan.roleName],
-        }),
-      ];
+      const found = foundByTags(owner, profile.Tags, refOf(profile), {
+        path: [profile.Path, IAM_PATH],
+        role: [role ?? plan.roleName, plan.roleName],
+      });
+      return [{ ...found, ...lacking(role === undefined ? [`role ${plan.roleName}`] : []) }];
     },
 
     async create(plan, { tags, signal }) {

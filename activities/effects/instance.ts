@@ -39,6 +39,8 @@ export function instanceEffect({ ec2, s3 }: Pick<Clients, 'ec2' | 's3'>): Effect
       refOf,
       // One on its way out loses its profile, groups and interface one after another.
       compare: (instance, plan: Plan) => (isLeaving(instance) ? {} : comparedTo(plan, instance)),
+      lacks: ({ SourceDestCheck }, plan) =>
+        SourceDestCheck && !plan.sourceDestCheck ? ["the leave to forward its pods' packets"] : [],
       isLeaving,
     }),
 

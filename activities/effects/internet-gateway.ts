@@ -33,6 +33,7 @@ export function internetGatewayEffect({
       compare: (gateway, plan: PlanOf<'internet-gateway'>) => ({
         VPC: [vpcOf(gateway) ?? plan.vpcId, plan.vpcId],
       }),
+      lacks: (gateway) => (vpcOf(gateway) === undefined ? ['its attachment to the VPC'] : []),
     }),
 
     async create(_plan, { tags, signal }) {

@@ -15,7 +15,7 @@ import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { orAbsent, unlessNowhere } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { allPages } from '../../domain/pages.ts';
-import { foundByTags, given, inScope, leftoverOf, tagList, tagsOf } from '../cloud/tags.ts';
+import { foundByTags, lacking, given, inScope, leftoverOf, tagList, tagsOf } from '../cloud/tags.ts';
 import type { Effect } from '../frame/effect-types.ts';
 
 type Plan = PlanOf<'role'>;
@@ -55,12 +55,13 @@ export function roleEffect(
       const policy = await policyNow(plan.roleName, signal);
       const trust = trustIn(await iam.config.region());
       const planned = plain(policyOf(plan));
+      const found = foundByTags(owner, role.Tags, refOf(role), {
+        path: [role.Path, IAM_PATH],
+        'trust policy': [isDeepStrictEqual(document(role.AssumeRolePolicyDocument), trust), true],
+        policy: policy === undefined || isDeepStrictEqual(policy, planned) ? [1, 1] : [policy, planned],
+      });
       return [
-        foundByTags(owner, role.Tags, refOf(role), {
-          path: [role.Path, IAM_PATH],
-          'trust policy': [isDeepStrictEqual(document(role.AssumeRolePolicyDocument), trust), true],
-          policy: policy === undefined || isDeepStrictEqual(policy, planned) ? [1, 1] : [policy, planned],
-        }),
+        { ...found, ...lacking(policy === undefined && plan.statements.length > 0 ? ['its policy'] : []) },
       ];
     },
 

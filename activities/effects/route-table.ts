@@ -31,6 +31,7 @@ export function routeTableEffect({
         VPC: [table.VpcId, plan.vpcId],
         'subnets beyond the plan': [subnetsOf(table).filter((id) => !plan.subnetIds.includes(id)), []],
       }),
+      lacks: (table, { subnetIds }) => subnetIds.filter((id) => !subnetsOf(table).includes(id)),
     }),
 
     async create(plan, { tags, token, signal }) {

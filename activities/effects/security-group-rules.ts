@@ -3,6 +3,7 @@ import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { authorize, revoke, ruleKey, rulesOf, type Rule } from '../cloud/security-rules.ts';
+import { lacking } from '../cloud/tags.ts';
 import type { Effect } from '../frame/effect-types.ts';
 
 type Plan = PlanOf<'security-group-rules'>;
@@ -29,7 +30,11 @@ export function securityGroupRulesEffect({
       const planned = new Set(plannedRules(plan).map(ruleKey));
       const unplanned = rules.map(ruleKey).filter((key) => !planned.has(key));
       const mismatch = unplanned.map((key) => `rule "${key}" is not planned`);
-      return [{ ref: { id: plan.groupId }, owned: mismatch.length === 0, attempt: 0, mismatch }];
+      const there = new Set(rules.map(ruleKey));
+      const lacks = [...planned].filter((key) => !there.has(key)).map((key) => `rule "${key}"`);
+      return [
+        { ref: { id: plan.groupId }, owned: mismatch.length === 0, attempt: 0, mismatch, ...lacking(lacks) },
+      ];
     },
 
     create: (plan, { signal }) => authorizeMissing(plan, signal),

@@ -1,5 +1,13 @@
 import type { Filter, Tag } from '@aws-sdk/client-ec2';
-import { foundByTags, leftoverOf, ownerFilters, scopeFilters, tagsOf, type Compared } from '../cloud/tags.ts';
+import {
+  foundByTags,
+  lacking,
+  leftoverOf,
+  ownerFilters,
+  scopeFilters,
+  tagsOf,
+  type Compared,
+} from '../cloud/tags.ts';
 import type { Effect } from './effect-types.ts';
 
 interface Tagged {
@@ -14,6 +22,8 @@ interface Look<Thing, Plan, Ref> {
   compare(thing: Thing, plan: Plan): Compared;
   /** Filters by which it is found also without our tags: its natural name. */
   name?(plan: Plan): Filter[];
+  /** What `complete` would add. */
+  lacks?(thing: Thing, plan: Plan): readonly string[];
   isLeaving?(thing: Thing): boolean;
 }
 
@@ -27,6 +37,7 @@ export const byTags = <Thing extends Tagged, Plan, Ref extends { readonly id: st
     const things = new Map(lists.flat().map((thing) => [look.refOf(thing).id, thing]));
     return [...things.values()].map((thing) => ({
       ...foundByTags(owner, thing.Tags, look.refOf(thing), look.compare(thing, plan)),
+      ...lacking(look.lacks?.(thing, plan)),
       ...(look.isLeaving?.(thing) ? { leaving: true } : {}),
     }));
   },

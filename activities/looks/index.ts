@@ -5,6 +5,7 @@ import { accountLooks } from './account.ts';
 import { adoptionLooks } from './adoption.ts';
 import { backupsLooks } from './backups.ts';
 import { dnsLooks } from './dns.ts';
+import { driftLooks } from './drift.ts';
 import { imageLooks } from './images.ts';
 import { renderedLooks } from './initial-resources.ts';
 import { instanceLooks } from './instances.ts';
@@ -21,6 +22,7 @@ export const createLooks = (clients: Clients, effects: Partial<Effects>, setting
   ...adoptionLooks(clients, effects, settings),
   ...backupsLooks(clients),
   ...dnsLooks(settings),
+  ...driftLooks(clients, effects, settings),
   ...imageLooks(clients),
   ...instanceLooks(clients, settings),
   ...machineLooks(clients, settings),

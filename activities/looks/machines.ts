@@ -1,11 +1,16 @@
-import { paginateDescribeInstances } from '@aws-sdk/client-ec2';
+import {
+  DescribeInstanceStatusCommand,
+  paginateDescribeInstances,
+  type EC2Client,
+} from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { everything } from '../../domain/pages.ts';
 import { instanceStep } from '../../domain/zone/machine-steps.ts';
 import { machineNames, manifestKey, refsOf } from '../../domain/zone/manifest.ts';
 import { etcdVolumeStep } from '../../domain/zone/slot-steps.ts';
-import { NO_MACHINE, type MachinesSeen } from '../../domain/zone/watch.ts';
+import { directorsOf, knownOf, NO_MACHINE, type MachinesSeen } from '../../domain/zone/witnesses.ts';
+import { batchesOf } from '../../domain/batches.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { readManifest } from '../cloud/manifests.ts';
 import type { EffectSettings } from '../frame/effect-types.ts';
@@ -14,7 +19,7 @@ import { asActivity } from '../frame/failures.ts';
 export interface MachinesWatched {
   readonly bucket: string;
   readonly zone: string;
-  /** Instances that are known to be off. */
+  /** Instances that are known to be off, and after a `?` those that fail their checks. */
   readonly known: readonly string[];
   /** After this long it returns though nothing has changed. */
   readonly limitMs: number;
@@ -23,7 +28,7 @@ export interface MachinesWatched {
 /** Between two looks, in polls of the cloud: 20 s at the usual pace. */
 const LOOK_POLLS = 10;
 /** It is at work day and night: each beat is one more request that Temporal has to write down. */
-const BEAT_MS = 65_000;
+const BEAT_MS = 80_000;
 const UP: readonly unknown[] = ['pending', 'running'];
 
 export const machineLooks = (
@@ -49,25 +54,31 @@ export const machineLooks = (
       found.flatMap(({ Instances = [] }) => Instances.map((one) => [one.InstanceId, one.State?.Name])),
     );
     const seen = machines.map((one) => ({ state: states.get(one.instanceId) ?? 'terminated', ...one }));
+    const running = seen.filter(({ state }) => state === 'running').map(({ instanceId }) => instanceId);
     return {
       active: manifest.state === 'active',
       createdAt: manifest.createdAt,
       machines: machines.length,
       off: seen.filter(({ state }) => !UP.includes(state)),
+      names: Object.fromEntries(machines.map(({ instanceId, machine }) => [instanceId, machine])),
+      directors: directorsOf(manifest),
+      impaired: await impairedOf(ec2, running, abortSignal),
     };
   };
   return {
-    /** Returns when other machines of a zone are off than is known, or none needs to be watched any more. */
+    /** Returns when other machines of a zone are off or ill than is known, when one has come or gone, or when none needs to be watched any more. */
     'machines.watch': asActivity(
       'watch the machines',
       async (input: MachinesWatched): Promise<MachinesSeen> => {
         const signal = Context.current().cancellationSignal;
         const known = input.known.toSorted().join();
+        let names: string | undefined;
         for (const end = Date.now() + input.limitMs; ;) {
           const seen = await look(input, signal);
-          const off = seen.off.map(({ instanceId }) => instanceId).toSorted();
+          names ??= JSON.stringify(seen.names);
+          const isNews = knownOf(seen).join() !== known || JSON.stringify(seen.names) !== names;
           const left = end - Date.now();
-          if (!seen.active || off.join() !== known || left <= 0) return seen;
+          if (!seen.active || isNews || left <= 0) return seen;
           await sleep(Math.min(LOOK_POLLS * pollMs, left), undefined, { signal });
         }
       },
@@ -75,3 +86,20 @@ export const machineLooks = (
     ),
   };
 };
+
+/** EC2 is asked about a hundred at most. https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstanceStatus.html */
+async function impairedOf(
+  ec2: EC2Client,
+  running: readonly string[],
+  abortSignal: AbortSignal,
+): Promise<string[]> {
+  const answers = await Promise.all(
+    batchesOf(running, 100).map((InstanceIds) =>
+      ec2.send(new DescribeInstanceStatusCommand({ InstanceIds }), { abortSignal }),
+    ),
+  );
+  return answers
+    .flatMap(({ InstanceStatuses = [] }) => InstanceStatuses)
+    .filter((one) => [one.InstanceStatus?.Status, one.SystemStatus?.Status].includes('impaired'))
+    .flatMap(({ InstanceId }) => InstanceId ?? []);
+}

@@ -6,6 +6,7 @@ import { startLoad } from '../../sandbox/load/load.ts';
 import { READY_MS } from '../../test/services/hollow-kubelet.ts';
 import { HollowZone } from '../../test/services/hollow-zone.ts';
 import { Laboratory } from '../../test/services/laboratory.ts';
+import { announcements } from '../announcements.ts';
 import { figuresOf } from '../history.ts';
 import { DEPLOYMENT, KubernetesUpdates, ROLLOUT } from '../kubernetes-updates.ts';
 import { Measurements } from '../measurement.ts';
@@ -39,6 +40,10 @@ try {
       process.send?.(`${size} instances: ${round} of ${repeat}`);
     }
   }
+  const seconds = await announcements(lab.zone.access.discovery, 200);
+  const group = '200 instances, announced one after the other';
+  for (const one of seconds) figures.add('until routed', one, { unit: 's', group });
+  figures.add('until routed, 99th percentile', seconds[197] ?? NaN, { unit: 's', group, target: 1 });
 } finally {
   await lab.close();
 }

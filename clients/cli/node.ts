@@ -17,7 +17,7 @@ export function addNodeCommands(program: Command): void {
     node
       .command('join')
       .argument('<zone>', 'e.g. zone03')
-      .option('--role <role>', 'worker or director', 'worker')
+      .option('--role <role>', 'worker, director or border', 'worker')
       .option('--pool <number>', "place of the workers' pool in the zone file, from 0", wholeNumber)
       .option('--machine <name>', 'which slot, e.g. worker-2; the lowest free one without it')
       .option('--count <number>', 'how many, one after the other', wholeNumber, 1)

@@ -27,6 +27,16 @@ export function addServiceLooks(service: Command): void {
       ),
     );
 
+  service
+    .command('core')
+    .argument('<zone>', 'e.g. zone03')
+    .description("the zone's own services, in the form of services.yml")
+    .action(
+      verb(async (output, zone: string) =>
+        (await import('./service-core.ts')).printCoreServices(output, zone),
+      ),
+    );
+
   addServiceLogs(service);
 
   service

@@ -12,6 +12,7 @@ import { addAccessCommands } from './zone-access.ts';
 import type { ShowOptions } from './zone-show.ts';
 import { addUpgradeCommand } from './zone-upgrade.ts';
 import { addAdoptCommand } from './zone-adopt.ts';
+import { addHealthCommands } from './zone-health.ts';
 import { addWatchCommand } from './zone-watch.ts';
 
 const FILE = 'a zone file, e.g. examples/zone.yaml';
@@ -64,7 +65,9 @@ export function addZoneCommands(program: Command): void {
         '--image',
         'also to the image that its recipe makes now; otherwise the zone keeps the one it has',
       )
-      .description('bring the workers of a zone to what its file says; --plan names what would change'),
+      .description(
+        'bring machines and ports of a zone to what its file says; --plan names what would change',
+      ),
     async (sources, file: string, wish: { readonly image?: true }) =>
       (await import('../requests/update-zone.ts')).prepareUpdateZone(sources, file, wish),
   );
@@ -100,6 +103,7 @@ export function addZoneCommands(program: Command): void {
   addDelegationCommand(zone);
   addUpgradeCommand(zone);
   addAdoptCommand(zone);
+  addHealthCommands(zone);
   addWatchCommand(zone);
   addAccessCommands(zone);
   addZoneLogs(zone);

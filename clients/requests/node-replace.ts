@@ -34,19 +34,17 @@ export async function prepareNodeReplace(
   });
   const load = remove.node === undefined ? undefined : await lookAtNode(await sources.temporal(), remove);
   const costs = monthlyCosts(join.steps, manifest.region, prices);
+  const [comes, goes] = [joinText(join, costs), removalText(remove, { state }, load)];
+  const how = inSlot ? takenOverText(remove, inSlot) : 'as a new member of etcd';
   return operationRequest({
     type: 'NodeReplace',
     id: `replace-${manifest.zone}-${machine}`,
     question: inSlot
       ? `Give the slot of ${machine} of ${manifest.domain} to another machine?`
       : `Replace ${machine} of ${manifest.domain} by ${join.machine.name}?`,
-    plan: (inSlot
-      ? [
-          removalText(remove, { state }, load),
-          `then, ${takenOverText(remove, inSlot)}:`,
-          joinText(join, costs),
-        ]
-      : [joinText(join, costs), 'once it takes work:', removalText(remove, { state }, load)]
+    plan: (inSlot || plan.goesFirst
+      ? [goes, `then, ${how}:`, comes]
+      : [comes, 'once it takes work:', goes]
     ).join('\n\n'),
     document: { ...plan, costs, state, load: load ?? null },
     hash,

@@ -63,7 +63,7 @@ function requestOf(
 ): OperationRequest<'UpdateZone'> {
   const { zone, environment, domain } = manifest;
   const { rules, moves, hash } = plan;
-  const isSo = rules.length + moves.length === 0;
+  const isSo = rules.length + moves.length === 0 && plan.watch === undefined;
   const isDone = isSo && isSame(manifest.spec, wanted.spec);
   return operationRequest({
     type: 'UpdateZone',
@@ -86,6 +86,7 @@ function updateText(plan: UpdatePlan): string {
   return [
     `${domain}, plan ${hash.slice(0, 12)}`,
     ...(updateOutline(plan).backsUp ? ['etcd is backed up first, and the backup is proven'] : []),
+    ...(plan.watch === undefined ? [] : [`from now on ${plan.watch}`]),
     ...rules.flatMap((one) => [
       `rules of ${one.owner.role}s:`,
       ...ruleChanges(one).map((line) => `  ${line}`),

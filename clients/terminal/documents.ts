@@ -27,6 +27,8 @@ import type { MachinesSeen, ZoneOverview } from '../overview/zone.ts';
 import type { ServiceSummary } from '../services/summary.ts';
 import type { AccountDocuments } from './account-documents.ts';
 import type { FailureReport } from './failure-report.ts';
+import type { LayerHealth } from '../../domain/zone/health.ts';
+import type { CoreService } from '../../domain/services/core.ts';
 
 export interface Documents extends AccountDocuments {
   /** Instead of any other: why a command ended with another code than 0 before it had a result. */
@@ -85,6 +87,8 @@ export interface Documents extends AccountDocuments {
   };
   /** `zone show`: how the zone is, and its manifest. */
   'zone/1': Omit<ZoneManifest, 'format'> & ZoneOverview;
+  /** `zone health`: each layer needs those before it. */
+  'health/1': { readonly zone: string; readonly healthy: boolean; readonly layers: readonly LayerHealth[] };
   /** `zone watch`; the rules are absent once it has ended. */
   'watch/1': WatchState;
   /** `zone kubeconfig`: the file that the zone is in now, as whom and how long; `port` is that of `zone tunnel`. */
@@ -104,6 +108,8 @@ export interface Documents extends AccountDocuments {
   'logs/1': { readonly zone: string; readonly lines: readonly LogLine[] };
   /** `service list` */
   'services/1': { readonly services: readonly ServiceSummary[] };
+  /** `service core` */
+  'core-services/1': { readonly zone: string; readonly services: readonly CoreService[] };
   /** `service show` */
   'service/1': RecordedService & {
     readonly zone: string;

@@ -11,6 +11,7 @@ import {
   type Watched,
   type WatchRules,
 } from '../../domain/zone/watch.ts';
+import { stateText } from '../../domain/zone/witnesses.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { deleteObject, writeText } from '../../connections/zone-store.ts';
 
@@ -69,10 +70,10 @@ export const rulesText = ({
 export const watchedLines = (watched: Watched): string[] => [
   rulesText(watched),
   ...watched.off.map(
-    ({ machine, state, since, instanceId }) =>
-      `${machine} is ${state} since ${moment(since)} UTC${because(watched.failed[instanceId])}`,
+    (one) =>
+      `${one.machine} is ${stateText(one)} since ${moment(one.since)} UTC${because(watched.failed[one.instanceId])}`,
   ),
-  ...(watched.because === undefined ? [] : [watched.because]),
+  ...[watched.because, watched.unhealthy].flatMap((line) => line ?? []),
 ];
 
 const because = (failure: string | undefined): string =>

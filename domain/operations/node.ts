@@ -62,6 +62,8 @@ export const nodeOperations = {
       pool,
       /** Only while its machine is off: one that has come back meanwhile stays. */
       onlyOff: z.boolean().default(false),
+      /** Also while it runs and two witnesses call it silent: it is switched off first. */
+      orSilent: z.boolean().optional(),
     }),
   },
   LabelNode: {

@@ -30,6 +30,8 @@ export const operationInput = z.strictObject({
     .optional(),
   /** Hash of the plan that the actor has seen and approved; without it the operation asks. */
   approvedPlan: z.string().optional(),
+  /** Why it asks for an approval although another workflow has started it, whose own would do. */
+  doubt: z.string().max(300).optional(),
 });
 export type OperationInput = z.infer<typeof operationInput>;
 

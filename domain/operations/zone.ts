@@ -3,7 +3,7 @@ import { DAY, MINUTE } from '../durations.ts';
 import { zoneFactsSchema } from '../zone/facts.ts';
 import { zoneSpecSchema } from '../zone/spec.ts';
 import { drainDeadlineMs } from './node.ts';
-import { onZone, operationInput, type OperationRow } from './row.ts';
+import { limitMs, onZone, operationInput, type OperationRow } from './row.ts';
 
 /** Names that follow the promoted zone beside the wildcard. */
 const followingNames = z.array(z.string().min(1)).max(100).default([]);
@@ -84,6 +84,15 @@ export const zoneOperations = {
       /** Also removes what bears the tags of the zone and is in no manifest. */
       remove: z.boolean().default(false),
     }),
+  },
+  CheckDrift: {
+    summary: 'Compare what is there of a zone with its manifest; change nothing',
+    conflicts: 'zone',
+    again: 'refused',
+    startedBy: ['person', 'schedule', 'watch'],
+    approval: false,
+    onFailure: 'keep',
+    input: onZone.extend({ limitMs: limitMs.optional() }),
   },
   PromoteZone: {
     summary: 'Lead the names of the environment to a zone, wait until the old answers are forgotten',

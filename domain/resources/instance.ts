@@ -44,6 +44,7 @@ export const instance = resource({
   identity: 'token',
   actions: [
     'ec2:DescribeInstances',
+    'ec2:DescribeInstanceStatus',
     'ec2:DescribeImages',
     'ec2:RunInstances',
     'ec2:ModifyInstanceAttribute',

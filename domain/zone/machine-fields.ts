@@ -37,3 +37,19 @@ export const pool = z.strictObject({
     .meta({ description: 'Groups that these workers are in: what "scheduling_group" of services names.' }),
   spot: notYet('spot instances are'),
 });
+
+export const selfReplace = z
+  .strictObject({
+    afterSeconds: wholeNumber(1, 86_400).default(300).meta({ description: 'How long it must have been so.' }),
+    most: wholeNumber(1, 100).default(3).meta({ description: 'Within a day; more need a person.' }),
+  })
+  .optional()
+  .meta({
+    description:
+      'Machines that are off or silent are replaced without asking: who approves the zone approves that.',
+  });
+
+export const selfReplaceText = (rules: z.output<typeof selfReplace>): string =>
+  rules === undefined
+    ? 'no machine is replaced without asking'
+    : `a machine that is off or silent for ${rules.afterSeconds} s is replaced without asking, at most ${rules.most} a day`;

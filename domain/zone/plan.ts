@@ -35,6 +35,8 @@ export interface ZonePlan {
   readonly gates: readonly ZoneGate[];
   /** What its Kubernetes begins with; absent where that is nothing. */
   readonly resources?: readonly RenderedResources[];
+  /** By which rules machines are replaced without another approval; absent where none are. */
+  readonly selfReplace?: NonNullable<ZoneSpec['selfReplace']>;
   /** What an approval is given for: the same specification and facts have the same hash, and no others have it. */
   readonly hash: string;
 }
@@ -65,6 +67,7 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: UserDataO
       ...machineSteps(layout, userDataOf),
     ],
     gates: zoneGates(layout),
+    ...(spec.selfReplace === undefined ? {} : { selfReplace: spec.selfReplace }),
     ...(facts.resources === undefined ? {} : { resources: facts.resources }),
   };
   mustFit(plan.steps);

@@ -2,6 +2,7 @@ import { costsText, type Costs } from '../costs.ts';
 import { resources, type Kind } from '../resources/index.ts';
 import type { PlannedStep } from '../plan.ts';
 import { kindsText } from './initial-resources.ts';
+import { selfReplaceText } from './machine-fields.ts';
 import { manifestKey } from './manifest.ts';
 import { namingLines, type Naming } from './naming.ts';
 import type { MachinePlan, ZoneGate, ZonePlan } from './plan.ts';
@@ -34,6 +35,7 @@ export function printPlan(plan: ZonePlan, costs: Costs, { naming, quotas = '' }:
       `  pods      ${addresses.podCidr}, services ${addresses.serviceCidr}`,
       `  costs     ${costsText(costs)}`,
       ...(quotas === '' ? [] : [`  quotas    with this zone ${quotas}`]),
+      ...(plan.selfReplace === undefined ? [] : [`  watch     ${selfReplaceText(plan.selfReplace)}`]),
       '  undo      by an abort until it is up; nothing stays then but the delegation set of the account',
     ],
     ['Subnets', ...columns(addresses.subnets.map((each) => [each.name, each.cidr, each.availabilityZone]))],

@@ -1,6 +1,7 @@
 import { ZonewrightError } from '../errors.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { PlanOf } from '../resources/index.ts';
+import { DIRECTOR_SLOTS } from './addresses.ts';
 import { planJoin, type JoinPlan } from './join.ts';
 import { machineNamed, ofMachine } from './machine-names.ts';
 import { admissionStep, instanceStep, type UserDataOf } from './machine-steps.ts';
@@ -21,6 +22,8 @@ export interface ReplacePlan {
   readonly remove: RemovePlan;
   /** Of a director or a border that leaves its slot to the next one. */
   readonly inSlot?: InSlotPlan['inSlot'];
+  /** Of a director without a slot of its own where there is no room for one more: the next is a new member. */
+  readonly goesFirst?: true;
   /** What an approval is given for. */
   readonly hash: string;
 }
@@ -45,11 +48,18 @@ export function planReplace(
   if (hasSlot(parts) && (joining ?? machine) === machine)
     return planInSlot(manifest, parts, { machine, ...request }, userDataOf);
   const like = { pool: pool ?? poolOf(manifest, machine, parts), labels: labelsOf(machine, parts) };
-  const join = planJoin(manifest, { role, machine: joining, ...like }, userDataOf);
   const about = aboutZone(manifest);
+  const isFull =
+    role === 'director' &&
+    about.machines.filter((name) => machineNamed(name)?.role === role).length >= DIRECTOR_SLOTS;
+  const then = isFull
+    ? { ...manifest, made: manifest.made.filter((part) => !parts.includes(part)) }
+    : manifest;
+  const join = planJoin(then, { role, machine: joining, ...like }, userDataOf);
   const machines = [...about.machines, join.machine.name];
   const remove = planRemove({ ...about, machines }, parts, { ...request, machine, last: false });
-  return { join, remove, hash: sha256Hex(canonicalJson({ replace: [join.hash, remove.hash] })) };
+  const hash = sha256Hex(canonicalJson({ replace: [join.hash, remove.hash] }));
+  return { join, remove, ...(isFull ? { goesFirst: true } : {}), hash };
 }
 
 const planAt = (parts: readonly ManifestEntry[], wanted: string): unknown =>

@@ -8,7 +8,7 @@ import { alertsSchema } from './alerts.ts';
 import { disagreements } from './agreement.ts';
 import { domainName, labels, monitoring, notYet, privateRange, router, text, wholeNumber } from './fields.ts';
 import { resourcesSchema } from './initial-resources.ts';
-import { border, director, pool } from './machine-fields.ts';
+import { border, director, pool, selfReplace } from './machine-fields.ts';
 import { signInSchema } from './sign-in.ts';
 import { KUBERNETES_VERSIONS } from './versions.ts';
 
@@ -103,6 +103,7 @@ const fields = z.strictObject({
   border,
   director,
   workers: z.array(pool, { error: 'a list of pools of workers' }).min(1, { error: 'at least one pool' }),
+  selfReplace,
   dns,
   https: httpsSchema,
   signIn: signInSchema,

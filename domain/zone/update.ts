@@ -2,6 +2,7 @@ import { InvalidInput, type InputIssue } from '../errors.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import { amendmentsOf, type Amendment } from './amend.ts';
 import { layOut } from './layout.ts';
+import { selfReplaceText } from './machine-fields.ts';
 import type { UserDataOf } from './machine-steps.ts';
 import { mustBeActive, type ZoneManifest } from './manifest.ts';
 import { securityGroupSteps } from './security-groups.ts';
@@ -22,12 +23,14 @@ export interface UpdatePlan {
   /** Rules of security groups; they are changed before any machine is. */
   readonly rules: readonly Amendment[];
   readonly moves: readonly UpdateMove[];
+  /** What becomes of its watch, where the file says another `selfReplace` than before. */
+  readonly watch?: string | undefined;
   /** What an approval is given for. */
   readonly hash: string;
 }
 
 /** Enough of it for a history, however many machines there are. */
-export interface UpdateOutline extends Pick<UpdatePlan, 'domain' | 'hash'> {
+export interface UpdateOutline extends Pick<UpdatePlan, 'domain' | 'hash' | 'watch'> {
   /** How many groups get other rules; absent in plans of earlier releases. */
   readonly rules?: number;
   /** etcd is backed up first. */
@@ -39,6 +42,7 @@ export interface UpdateOutline extends Pick<UpdatePlan, 'domain' | 'hash'> {
 /** What can be changed while the zone is there. */
 const CHANGEABLE = [
   'workers',
+  'selfReplace',
   'image',
   'border',
   'director.count',
@@ -71,11 +75,20 @@ export function planUpdate(
   const borders = coreMoves(directors.then, 'border', userDataOf);
   const moves = [...directors.moves, ...borders.moves, ...workerMoves(borders.then, userDataOf)];
   const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
-  return { zone, domain, rules, moves, hash: sha256Hex(canonicalJson({ update, rules, spec, imageId })) };
+  const isWatchedSo = textOf(spec.selfReplace) === textOf(manifest.spec.selfReplace);
+  const watch = isWatchedSo ? undefined : selfReplaceText(spec.selfReplace);
+  return {
+    zone,
+    domain,
+    rules,
+    moves,
+    watch,
+    hash: sha256Hex(canonicalJson({ update, rules, spec, imageId })),
+  };
 }
 
-export const updateOutline = ({ domain, hash, rules, moves }: UpdatePlan): UpdateOutline => ({
-  ...{ domain, hash, rules: rules.length },
+export const updateOutline = ({ domain, hash, rules, moves, watch }: UpdatePlan): UpdateOutline => ({
+  ...{ domain, hash, watch, rules: rules.length },
   // A slot without a machine has nothing to lose, and its etcd may not answer until it has one.
   backsUp: moves.some(({ remove }) => remove?.role === 'director' && remove.instanceId !== ''),
   moves: moves.map(({ join, remove }) => ({

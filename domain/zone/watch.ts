@@ -2,6 +2,14 @@
 import { z } from 'zod';
 import { DAY, MINUTE, duration } from '../durations.ts';
 import { QUEUES } from '../queues.ts';
+import {
+  isProven,
+  NO_MACHINE,
+  partitionOf,
+  SILENT,
+  type MachineOff,
+  type MachinesSeen,
+} from './witnesses.ts';
 
 /** What a person allows once, for as long as the zone is watched. */
 export const watchRulesSchema = z.strictObject({
@@ -16,33 +24,6 @@ export const watchRulesSchema = z.strictObject({
 });
 export type WatchRules = z.output<typeof watchRulesSchema>;
 
-/** State of a director's slot whose machine is gone; its name stands for the instance. */
-export const NO_MACHINE = 'without a machine';
-
-const off = {
-  /** `worker-2` */
-  machine: z.string(),
-  instanceId: z.string(),
-  /** As EC2 says it: `stopped`, `terminated` ... */
-  state: z.string(),
-};
-export const machineOffSchema = z.strictObject({ ...off, since: z.iso.datetime() });
-/** A machine that the manifest lists and that does not run, and when that was noticed. */
-export type MachineOff = z.output<typeof machineOffSchema>;
-
-/** What EC2 and the manifest say of a zone. */
-export interface MachinesSeen {
-  /** False once the zone is being destroyed, or is no more. */
-  readonly active: boolean;
-  /** By which another zone of this name is told from it; absent where there is none. */
-  readonly createdAt?: string;
-  readonly machines: number;
-  readonly off: readonly Omit<MachineOff, 'since'>[];
-}
-
-/** Above this share of a zone no machine has broken, but what is around them: an availability zone, an account. */
-const SHARE = 0.3;
-
 /** Carries on since when each is off. @param at ISO 8601 */
 export const stillOff = (
   before: readonly MachineOff[],
@@ -56,10 +37,18 @@ export const stillOff = (
 
 export interface Judgement {
   readonly replace?: MachineOff;
+  /** Whether it is replaced all the same is for a person to say. */
+  readonly ask?: MachineOff;
   /** Why a machine that is off is left to people. */
   readonly because?: string;
   /** When to judge again though nothing has changed, milliseconds. */
   readonly againMs?: number;
+}
+
+interface Judged extends Pick<MachinesSeen, 'machines' | 'names'> {
+  readonly off: readonly MachineOff[];
+  /** No API server is reached: who is silent then may only be cut off. */
+  readonly isBlind?: boolean;
 }
 
 /**
@@ -70,26 +59,34 @@ export interface Judgement {
  */
 export function judge(
   { afterMs, most }: WatchRules,
-  { machines, off: found }: { readonly machines: number; readonly off: readonly MachineOff[] },
+  seen: Judged,
   { done, failed }: { readonly done: readonly string[]; readonly failed: Readonly<Record<string, string>> },
   now: number,
 ): Judgement {
+  const found = seen.off;
   const [first] = found
+    .filter(isProven)
     .filter(({ instanceId, state }) => failed[instanceId] === undefined && state !== NO_MACHINE)
     .toSorted((a, b) => a.since.localeCompare(b.since));
   const waiting = found.find(({ state }) => state === NO_MACHINE);
   if (first === undefined && waiting !== undefined)
     return { because: `"zonewright node replace" gives ${waiting.machine} another machine` };
-  if (first === undefined) return {};
-  if (found.length > 1 && found.length > SHARE * machines)
-    return { because: `${found.length} of ${machines} machines are off at once, so something else is wrong` };
+  if (first === undefined)
+    return found.every(isProven)
+      ? {}
+      : { because: 'a machine that runs is replaced by the word of two witnesses' };
+  const leftMs = Date.parse(first.since) + afterMs - now;
+  const isCutOff = seen.isBlind === true && first.state === SILENT;
+  const partition =
+    partitionOf(seen) ?? (isCutOff ? 'no API server is reached, so it may only be cut off' : undefined);
+  if (partition !== undefined)
+    return { because: partition, ...(leftMs > 0 ? { againMs: leftMs } : { ask: first }) };
   const recent = done.filter((at) => now - Date.parse(at) < DAY);
   if (recent.length >= most) {
     const [oldest = ''] = recent.toSorted();
     const againMs = Date.parse(oldest) + DAY - now;
     return { because: `${recent.length} machines were replaced within a day`, againMs };
   }
-  const leftMs = Date.parse(first.since) + afterMs - now;
   if (leftMs <= 0) return { replace: first };
   return {
     because: `${first.machine} is replaced once it has been off for ${duration(afterMs)}`,
@@ -128,6 +125,8 @@ export interface Watched extends WatchRules {
   readonly approvedBy: string;
   readonly off: readonly MachineOff[];
   readonly because?: string;
+  /** The first that is wrong, in the order of `zone health`. */
+  readonly unhealthy?: string;
   /** When it has replaced machines, ISO 8601. */
   readonly done: readonly string[];
   readonly failed: Readonly<Record<string, string>>;

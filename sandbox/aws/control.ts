@@ -18,6 +18,8 @@ export interface ControlParts {
   readonly registerDomain: (domain: string) => Promise<void>;
   /** The computer's address in the sandbox's network. */
   readonly computer: string;
+  /** Pulls the cable of an instance, or puts it back. */
+  readonly setLink: (instanceId: string, up: boolean) => Promise<void>;
   /** What the account may have. */
   readonly quotas: Quotas;
 }
@@ -25,6 +27,8 @@ export interface ControlParts {
 const domainSchema = z.strictObject({ domain: z.string().regex(/^([a-z0-9-]+\.)+[a-z0-9-]+\.?$/) });
 
 const quotasSchema = z.strictObject({ vCpus: z.number(), addresses: z.number(), vpcs: z.number() }).partial();
+
+const linksSchema = z.strictObject({ instances: z.array(z.string()), up: z.boolean() });
 
 type Handler = (parts: ControlParts, request: IncomingMessage, url: URL) => unknown;
 
@@ -48,6 +52,11 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   'POST /_sandbox/quotas': async ({ quotas }, request) => {
     const body: unknown = JSON.parse((await readAll(request)).toString());
     return Object.assign(quotas, quotasSchema.parse(body));
+  },
+  'POST /_sandbox/links': async ({ setLink }, request) => {
+    const { instances, up } = linksSchema.parse(JSON.parse((await readAll(request)).toString()));
+    for (const id of instances) await setLink(id, up);
+    return { ok: true };
   },
   'POST /_sandbox/domains': async ({ registerDomain }, request) => {
     const body: unknown = JSON.parse((await readAll(request)).toString());

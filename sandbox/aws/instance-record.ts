@@ -35,6 +35,8 @@ export interface InstanceRecord {
   captured?: boolean;
   /** Last console output of a machine that is no more. */
   lastConsole?: string;
+  /** Its cable is pulled: it runs, and fails its checks. */
+  isCutOff?: boolean;
   terminatedAt?: number;
 }
 

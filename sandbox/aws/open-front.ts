@@ -27,6 +27,7 @@ import { Front } from './server.ts';
 import { StaleReads } from './stale-reads.ts';
 import type { World } from './world.ts';
 import { itemsOf, textOf } from './xml.ts';
+import { requireInstance } from './rules/describe-instances.ts';
 
 export interface FrontOptions {
   readonly home: string;
@@ -78,6 +79,7 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
     ...{ log, faults, computer: addresses.computer, quotas: world.quotas },
     inventory: () => takeInventory(world, server),
     health: async () => void (await emulator.ec2('DescribeRegions')),
+    setLink: (id: string, up: boolean) => setLink(world, id, up),
     registerDomain: (domain: string) => register(domain),
   };
   const front: Front = new Front({
@@ -129,6 +131,12 @@ function makeWorld(
     ...{ region, accountId, addresses, emulator, identities, images, instances, network, machines },
     ...{ mirror, route53, ec2Lock, natGateways, read },
   };
+}
+
+async function setLink(world: World, instanceId: string, up: boolean): Promise<void> {
+  const record = requireInstance(world, instanceId);
+  await world.network.setLink(record.interfaceId, up);
+  record.isCutOff = !up;
 }
 
 /** An account of the sandbox begins empty. */

@@ -38,6 +38,12 @@ export const answers: Answers = {
   'instance.state': ({ until }) => ({ state: until, code: '', reason: '' }),
   'instance.look': ({ instanceId }, world) => ({ state: world.stateOf(instanceId) }),
   'instance.reboot': nothing,
+  'instance.switch-off': ({ instanceId }, world) => {
+    world.off = [...world.off, instanceId];
+  },
+  'cluster.watch': () => ({ layers: [], silent: {} }),
+  'zone.watched': nothing,
+  'parts.drift': (_, world) => ({ compared: manifestOf(world).made.length, differences: [] }),
 
   'apiserver.ready': ({ address = 'localhost' }) => ({ server: `https://${address}:6443` }),
   'cluster.released': nothing,

@@ -10,6 +10,7 @@ const imageId = world.manifest?.imageId ?? '';
 const [first, second, third] = ['machines/worker-0/', 'machines/worker-1/', 'machines/worker-2/'];
 const larger = activeZone({ workers: workers(4) });
 const partsOf = (folder: string) => [...larger.stepsBelow(folder), `${folder}node`].toSorted();
+const { border } = zoneSpec();
 const more = { spec: zoneSpec({ workers: workers(3) }), imageId };
 
 decisions({ type: 'UpdateZone', world, input: more }, [
@@ -25,6 +26,20 @@ decisions({ type: 'UpdateZone', world, input: more }, [
       left: partsOf(third),
       gone: [...world.stepsBelow(first), ...world.stepsBelow(second)],
     },
+  },
+  {
+    when: 'another port is wanted',
+    input: { spec: zoneSpec({ workers: workers(2), border: { ...border, publicPorts: [80, 6379] } }) },
+    then: 'done',
+    changes: ['manifest.hold', 'manifest.specify', 'manifest.note', 'part.amend', 'manifest.note'],
+  },
+  {
+    when: 'a border more is wanted',
+    input: { spec: zoneSpec({ workers: workers(2), border: { ...border, count: 2 } }) },
+    then: 'done',
+    left: [...world.stepsBelow('machines/border-0/'), 'network/elastic-ip-border-0'].map((step) =>
+      step.replace('0', '1'),
+    ),
   },
   { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {

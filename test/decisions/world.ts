@@ -42,6 +42,8 @@ export class World {
   things: readonly Thing[] = [];
   manifest: ZoneManifest | undefined;
   services: Readonly<Record<string, RecordedService>> = {};
+  /** Instances that were switched off. */
+  off: readonly string[] = [];
   /** Text of the plan that was made last. */
   plan = '';
   /** Services that were sent, by their hash. */
@@ -121,7 +123,7 @@ export class World {
   stateOf(instanceId: string): 'running' | 'stopped' | 'terminated' {
     if (!this.things.some(({ ref }) => ref.id === instanceId)) return 'terminated';
     const isHalted = ({ kind, plan }: Thing) => kind === 'instance-halt' && plan['instanceId'] === instanceId;
-    return this.things.some(isHalted) ? 'stopped' : 'running';
+    return this.off.includes(instanceId) || this.things.some(isHalted) ? 'stopped' : 'running';
   }
 
   /** Plans of what was made of a kind for a service, the oldest first. */

@@ -44,13 +44,13 @@ test('where its type does not tell the pool, somebody has to', () => {
   assert.equal(plan(twice, 'worker-1', { pool: 1 }).join.machine.name, 'worker-2');
 });
 
-test('the only director is replaced by another, a border by none', () => {
+test('the only director is replaced by another, a border in its slot', () => {
   const { join, remove } = plan(zone(), 'director-0');
   assert.deepEqual([join.machine.name, remove.machine], ['director-1', 'director-0']);
-  assert.throws(() => plan(zone(), 'border-0'), {
-    type: 'Conflict',
-    message: /only a worker or a director can join/,
-  });
+  const border = plan(zone(), 'border-0');
+  const kinds = ['instance', 'elastic-ip-association', 'machine-certificates', 'discovery-member'];
+  assert.deepEqual(border.join.steps.map(({ kind }) => kind), kinds);
+  assert.deepEqual(border.remove.parts.map(({ kind }) => kind), kinds, 'its address stays');
   assert.throws(() => plan(zone(), 'worker-0', { instanceId: 'i-0' }), { type: 'Conflict' });
 });
 

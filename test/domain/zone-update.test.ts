@@ -8,6 +8,7 @@ import { planUpdate, updateOutline } from '../../domain/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneSpec } from './zone-fixtures.ts';
+import { ruleChanges } from '../../domain/zone/amend.ts';
 
 const medium = (count: number) => ({ instanceType: 't3.medium', count });
 const large = (count: number) => ({ instanceType: 'm6i.large', count });
@@ -41,7 +42,8 @@ test('a worker of another type or image gives its place to one that is as the fi
   assert.deepEqual(moves([medium(1), large(2)]), ['worker-1>worker-3']);
   assert.deepEqual(moves([large(1)]), ['-worker-0', '-worker-1']);
   const image = moves([medium(2), large(1)], 'ami-0fedcba9876543210');
-  assert.deepEqual(image, ['worker-0>worker-3', 'worker-1>worker-4', 'worker-2>worker-5']);
+  assert.deepEqual(image.slice(0, 3), ['+director-1', '-director-0', 'border-0>border-0']);
+  assert.deepEqual(image.slice(3), ['worker-0>worker-3', 'worker-1>worker-4', 'worker-2>worker-5']);
 });
 
 test('pools of one type are told apart by their groups', () => {
@@ -65,7 +67,7 @@ test('who gets a new image stays in its pool, with what people have labelled it 
   );
   const wanted = { spec: zoneSpec({ workers: workers.toReversed() }), imageId: 'ami-0fedcba9876543210' };
   const plan = planUpdate(withMade(manifest, labelled.admission, manifest.updatedAt), wanted, nodeUserData);
-  const groups = plan.moves.map(({ join, remove }) => [
+  const groups = plan.moves.slice(-2).map(({ join, remove }) => [
     remove?.machine,
     groupsIn(join?.machine.labels ?? {}),
   ]);
@@ -73,7 +75,7 @@ test('who gets a new image stays in its pool, with what people have labelled it 
     ['worker-0', ['front']],
     ['worker-1', ['back']],
   ]);
-  assert.equal(plan.moves[1]?.join?.machine.labels?.['example.com/disk'], 'ssd');
+  assert.equal(plan.moves.at(-1)?.join?.machine.labels?.['example.com/disk'], 'ssd');
 });
 
 test('in a zone that is nearly full those that follow take the slots of those that are gone', () => {
@@ -114,6 +116,40 @@ test('what cannot be changed is refused, each with what the zone has', () => {
   const spec = zoneSpec({ workers: [medium(2), large(1)], zone: 4 });
   assert.throws(
     () => planUpdate(manifest, { spec, imageId: manifest.imageId }, nodeUserData),
-    /zone: 4 — expected 3, as zone "zone03" has it: only workers and image can be changed/,
+    /zone: 4 — expected 3, as zone "zone03" has it: only machines and ports can be changed/,
   );
+});
+
+const update = (manifest: ZoneManifest, changes: Partial<ZoneSpecInput>) =>
+  planUpdate(manifest, { spec: zoneSpec(changes), imageId: manifest.imageId }, nodeUserData);
+
+test('directors change one at a time, after a backup where one goes', () => {
+  const from = (had: ZoneSpecInput['director'], director: ZoneSpecInput['director']) => {
+    const { backsUp, moves: all } = updateOutline(
+      update(activeZone({ director: had }).manifest!, { director }),
+    );
+    const text = all.map(({ join = '', remove = '' }) => `${remove}>${join}`).join(' ');
+    return `${backsUp ? 'backup ' : ''}${text.replaceAll('director-', '')}`;
+  };
+  assert.equal(from(medium(1), medium(3)), '>1 >2');
+  assert.equal(from(medium(3), medium(1)), 'backup 2> 1>');
+  assert.equal(from(medium(3), large(3)), 'backup 0> >0 1> >1 2> >2');
+  const etcdVolume = {};
+  assert.equal(from({ ...medium(1), etcdVolume }, { ...large(3), etcdVolume }), 'backup >1 >2 0>0');
+  assert.throws(() => from(medium(1), { ...medium(1), etcdVolume }), /director\.etcdVolume/);
+});
+
+test('a change of ports that was ended half way is taken to whatever the next one wants', () => {
+  const ports = (...publicPorts: number[]) => ({ border: { ...zoneSpec().border, publicPorts } });
+  const manifest = activeZone(ports(80)).manifest!;
+  assert.deepEqual(update(manifest, ports(80)).rules, []);
+  const [half, ...others] = update(manifest, ports(81)).rules;
+  assert.ok(half && others.length === 0);
+  const next = (...wanted: number[]) =>
+    update(withMade(manifest, half, manifest.updatedAt), ports(...wanted))
+      .rules.flatMap(ruleChanges)
+      .map((line) => line.slice(0, 11));
+  assert.deepEqual(next(81), ['+ in tcp 81', '− in tcp 80']);
+  assert.deepEqual(next(80), ['+ in tcp 80', '− in tcp 81']);
+  assert.deepEqual(next(82), ['+ in tcp 82', '− in tcp 80', '− in tcp 81']);
 });

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
-import { judge, NO_MACHINE, stillOff, type MachineOff } from '../../domain/zone/watch.ts';
+import { judge, stillOff } from '../../domain/zone/watch.ts';
+import { NO_MACHINE, troubled, type MachineOff } from '../../domain/zone/witnesses.ts';
 
 const NOW = Date.parse('2026-01-02T12:00:00Z');
 const before = (ms: number) => new Date(NOW - ms).toISOString();
@@ -48,4 +49,30 @@ test('a machine is off since it was first seen so, until it is on again', () => 
   assert.deepEqual(stillOff([off(1, HOUR)], { off: [one, other] }, before(0)), [off(1, HOUR), off(2, 0)]);
   assert.deepEqual(stillOff([off(1, HOUR)], { off: [] }, before(0)), []);
   assert.ok(since < before(0));
+});
+
+const names = Object.fromEntries(Array.from({ length: 10 }, (_, at) => [`i-${at}`, `worker-${at}`]));
+const fresh = { done: [], failed: {} };
+
+test('one that runs is replaced by the word of two witnesses, and not while no API server is reached', () => {
+  const silent = (impaired: string[], isBlind = false) => {
+    const seen = { active: true, machines: 10, off: [], names, impaired };
+    const found = troubled(seen, { layers: [], silent: { border: ['i-1', 'i-of-no-manifest'] } });
+    return judge(RULES, { ...seen, isBlind, off: stillOff([], { off: found }, before(HOUR)) }, fresh, NOW);
+  };
+  assert.deepEqual(silent([]), { because: 'a machine that runs is replaced by the word of two witnesses' });
+  assert.equal(silent(['i-2']).replace, undefined, 'each speaks of another');
+  assert.deepEqual(silent(['i-1']).replace?.witnesses, ['EC2', 'border']);
+  const blind = silent(['i-1'], true);
+  assert.deepEqual([blind.replace, blind.ask?.machine], [undefined, 'worker-1']);
+});
+
+test('a whole availability zone is asked about, however few machines it has', () => {
+  const lost = (numbers: number[], ms = HOUR) =>
+    judge(RULES, { machines: 10, names, off: numbers.map((number) => off(number, ms)) }, fresh, NOW);
+  assert.equal(lost([1, 4, 8]).replace?.machine, 'worker-1');
+  const { replace, ask, because } = lost([1, 4, 7]);
+  assert.deepEqual([replace, ask?.machine], [undefined, 'worker-1']);
+  assert.match(because ?? '', /^all 3 machines of one availability zone/);
+  assert.deepEqual(lost([1, 4, 7], MINUTE), { because, againMs: 4 * MINUTE });
 });

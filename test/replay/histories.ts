@@ -46,7 +46,7 @@ export const recordedHistories = (): Recorded[] =>
     });
 
 /** What goes on for ever moves with each release: what any of them has recorded must replay, now and later. */
-const LASTING: readonly string[] = ['ZoneKeeper'];
+const LASTING: readonly string[] = ['ZoneKeeper', 'ZoneWatch'];
 
 /** Histories that workers of this code may meet: operations stay with the release that they began with. */
 export const mustReplay = ({ release, type }: Recorded): boolean =>

@@ -42,6 +42,7 @@ export async function recordProduct(): Promise<void> {
         await good('node', 'label', zone, 'worker-1', 'example.com/recorded=yes', '--yes');
         await good('node', 'replace', zone, 'worker-1', '--yes');
         await good('zone', 'update', largerFile(), '--yes');
+        await good('zone', 'drift', zone);
         await good('zone', 'adopt', zone, '--yes');
         await good('etcd', 'prove', zone);
         await good('op', 'clean-up');

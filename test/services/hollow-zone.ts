@@ -24,6 +24,8 @@ import { apiIsThere } from './model.ts';
 
 const NAMES = Object.keys(WORKERS) as WorkerName[];
 const CONTROLLERS = ['statefulset', 'deployment', 'replicaset', 'endpointslice', 'garbage-collector'];
+/** As on directors. */
+const RATE = ['--kube-api-qps=100', '--kube-api-burst=200'];
 /** Of addresses that this computer answers at, each with room for thousands of instances. */
 type PodRanges = Readonly<Record<WorkerName, `${string}.0.0/16`>>;
 const ON_LOOPBACK: PodRanges = { a: '127.16.0.0/16', b: '127.17.0.0/16' };
@@ -79,7 +81,7 @@ export class HollowZone implements TestZone {
     this.#writeKubeconfig();
     const options = [`--kubeconfig=${kubeconfig}`, '--leader-elect=false', '--secure-port=0'];
     const controllers = CONTROLLERS.map((name) => `${name}-controller`).join(',');
-    await this.run('kube-controller-manager', [...options, `--controllers=${controllers}`]);
+    await this.run('kube-controller-manager', [...options, ...RATE, `--controllers=${controllers}`]);
     await this.run('kube-scheduler', options);
     const api = new KubernetesApi(kubeconfig);
     await Promise.all(NAMES.map((name, slot) => this.#join(name, slot)));

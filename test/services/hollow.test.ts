@@ -8,6 +8,11 @@ import { startLoad } from '../../sandbox/load/load.ts';
 import type { RollResult } from '../../workflows/services/roll.ts';
 import { HollowZone } from './hollow-zone.ts';
 import { Laboratory } from './laboratory.ts';
+import { withDiscovery } from '../../activities/cloud/discovery.ts';
+import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
+import { place } from '../../activities/cloud/placements.ts';
+import { keepHostGroups } from '../../activities/services/host-groups.ts';
+import { until } from '../system/until.ts';
 
 const PORT = 8080;
 const options = rollOptionsSchema.parse({ soakSeconds: 0, giveUpSeconds: 60 });
@@ -46,5 +51,19 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
       assert.deepEqual([failed, errors], [0, {}]);
       assert.deepEqual(Object.keys(answers).toSorted(), ['web:1', 'web:2']);
     }
+  });
+
+  test('host groups follow where a service is placed', async (t) => {
+    const { access } = lab.zone;
+    const cluster = connectKubernetes(access.kubernetes, t.signal);
+    void keepHostGroups(access, t.signal, (error) => t.diagnostic(String(error)));
+    const group = () => withDiscovery(access.discovery, (client) => client.get('/groups/web').string());
+    const becomes = (hosts: string | null) =>
+      until(`the group to be ${hosts}`, 50, async () => (await group()) === hosts);
+    await becomes('["worker-0.zone.local","worker-1.zone.local"]');
+    await place(cluster, 'web', { group: 'all', nodes: { 'worker-1': lab.zone.workers[1]!.instanceId } });
+    await becomes('["worker-1.zone.local"]');
+    await place(cluster, 'web', undefined);
+    await becomes(null);
   });
 });

@@ -5,5 +5,7 @@ import type { StartInput } from '../../domain/operations.ts';
 export { zoneWatch as ZoneWatch } from '../../workflows/zone/zone-watch.ts';
 
 export async function NodeReplace({ machine }: StartInput<'NodeReplace'>): Promise<void> {
-  if (machine === 'border-0') throw ApplicationFailure.nonRetryable('only a worker can join', 'Conflict');
+  if (machine === 'border-0') throw ApplicationFailure.nonRetryable('none can be had', 'Conflict');
 }
+
+export async function CheckDrift(): Promise<void> {}

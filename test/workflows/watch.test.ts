@@ -1,65 +1,146 @@
+import { Context } from '@temporalio/activity';
+import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
-import { after, before, suite, test } from 'node:test';
-import { HOUR, MINUTE } from '../../domain/durations.ts';
-import type { StartInput } from '../../domain/operations.ts';
-import { QUEUES } from '../../domain/queues.ts';
-import { WATCH_TYPE, watchId, type MachinesSeen, type Watched } from '../../domain/zone/watch.ts';
+import { after, before, suite, test, type TestContext } from 'node:test';
+import type { ClusterWatched } from '../../activities/looks/health.ts';
 import type { MachinesWatched } from '../../activities/looks/machines.ts';
-import { Frame, skippingServer } from './frame.ts';
+import { readWatch } from '../../clients/zones/watch.ts';
+import { DAY, HOUR } from '../../domain/durations.ts';
+import type { StartInput } from '../../domain/operations.ts';
+import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { gistOf, layerOf, type ClusterHealth } from '../../domain/zone/health.ts';
+import { WATCH_TYPE, watchId, type Watched } from '../../domain/zone/watch.ts';
+import { knownOf, type MachinesSeen } from '../../domain/zone/witnesses.ts';
+import { until } from '../system/until.ts';
+import { Frame, realServer } from './frame.ts';
 
-const RULES = { environment: 'test', bucket: 'store', approvedBy: 'alice' };
+const RULES = { environment: 'test', bucket: 'store', approvedBy: 'alice', afterMs: 1, most: 1 };
+const names = Object.fromEntries(
+  ['border-0', 'director-0', 'worker-0', 'worker-1'].map((name) => [`i-${name}`, name]),
+);
 const stopped = (machine: string) => ({ machine, instanceId: `i-${machine}`, state: 'stopped' });
+
+/** What EC2 and a border say of a zone at this moment. */
+interface Said {
+  active: boolean;
+  off: string[];
+  silent: ClusterHealth['silent'];
+}
 
 suite('the watch of a zone', () => {
   let frame: Frame;
-  /** What is off in each zone, one look after the other; then the zone is no more. */
-  const looks = new Map<string, string[][]>();
-  const waited = new Map<string, number[]>();
-  const watch = async ({ zone, limitMs }: MachinesWatched): Promise<MachinesSeen> => {
-    const off = looks.get(zone)?.shift();
-    waited.set(zone, [...(waited.get(zone) ?? []), limitMs]);
-    await frame.env.sleep(MINUTE);
-    return { active: off !== undefined, machines: 4, off: (off ?? []).map(stopped) };
+  const zones = new Map<string, Said>();
+  const machines = async ({ zone, known, limitMs }: MachinesWatched): Promise<MachinesSeen> => {
+    for (;;) {
+      const { active, off } = zones.get(zone)!;
+      const seen = { active, names, machines: 4, off: off.map(stopped) };
+      if (!active || limitMs === 0 || knownOf(seen).join() !== known.join()) return seen;
+      await Context.current().sleep(20);
+    }
   };
+  const cluster =
+    (said: Said) =>
+    async ({ known }: ClusterWatched) => {
+      for (;;) {
+        const health = { layers: [layerOf('kubelets', Object.keys(said.silent))], silent: said.silent };
+        if (gistOf(health) !== known) return health;
+        await Context.current().sleep(20);
+      }
+    };
   before(async () => {
-    frame = new Frame(await skippingServer());
-    await frame.startWorker('test/workflows/toys-watch.ts', [], { 'machines.watch': watch });
+    frame = new Frame(await realServer());
+    await frame.startWorker('test/workflows/toys-watch.ts', [], { 'machines.watch': machines });
   });
   after(() => frame.close());
 
-  /** Returns once the zone is no more. */
-  const watched = async (zone: string, seen: string[][], rules = {}) => {
-    looks.set(zone, seen);
-    const { workflow } = frame.env.client;
-    const input = { ...RULES, zone, ...rules };
-    const options = { taskQueue: QUEUES.aws, workflowId: watchId(zone), args: [input] };
-    const handle = await workflow.start(WATCH_TYPE, options);
-    await handle.result();
-    return (await handle.describe()).memo?.['watch'] as Watched;
-  };
-  const inputOf = async (workflowId: string) => {
-    const { events } = await frame.env.client.workflow.getHandle(workflowId).fetchHistory();
-    const { input } = events?.[0]?.workflowExecutionStartedEventAttributes ?? {};
-    return JSON.parse(Buffer.from(input?.payloads?.[0]?.data ?? []).toString()) as StartInput<'NodeReplace'>;
-  };
+  /** At the end of the test the zone is no more, and its watch ends by itself. */
+  async function watch(t: TestContext, zone: string, rules = {}) {
+    const said: Said = { active: true, off: [], silent: {} };
+    zones.set(zone, said);
+    const { client, nativeConnection: connection } = frame.env;
+    const border = await Worker.create({
+      connection,
+      taskQueue: zoneQueue(zone),
+      activities: { 'cluster.watch': cluster(said) },
+    });
+    const options = {
+      taskQueue: QUEUES.aws,
+      workflowId: watchId(zone),
+      args: [{ ...RULES, zone, ...rules }],
+    };
+    const ended = border.runUntil((await client.workflow.start(WATCH_TYPE, options)).result());
+    t.after(() => {
+      said.active = false;
+      return ended;
+    });
+    const says = (holds: (watched: Watched) => boolean) =>
+      until(
+        String(holds),
+        100,
+        async () => {
+          const watched = await readWatch(client, zone);
+          return watched !== null && holds(watched) && watched;
+        },
+        50,
+      );
+    return { said, says };
+  }
+  const inputOf = (workflowId: string) =>
+    until(
+      workflowId,
+      60,
+      async () => {
+        const { events } = await frame.env.client.workflow.getHandle(workflowId).fetchHistory();
+        const { input } = events?.[0]?.workflowExecutionStartedEventAttributes ?? {};
+        return JSON.parse(
+          Buffer.from(input?.payloads?.[0]?.data ?? []).toString(),
+        ) as StartInput<'NodeReplace'>;
+      },
+      50,
+    );
 
-  test('replaces a machine that stays off, in the name of who allowed it, and goes on', async () => {
-    const seen = [['worker-1'], ['worker-1'], ['worker-1'], []];
-    const { done, off } = await watched('zone01', seen, { afterMs: 2 * MINUTE });
-    assert.deepEqual([done.length, off], [1, []]);
-    const { actor, reason, onlyOff, machine, approvedPlan } = await inputOf('replace-zone01-worker-1');
-    assert.deepEqual([actor, onlyOff, machine, approvedPlan], ['watch:zone01', true, 'worker-1', undefined]);
+  test('replaces a machine that stays off, in the name of who allowed it, and goes on', async (t) => {
+    const { said, says } = await watch(t, 'zone01', { afterMs: 500 });
+    said.off = ['worker-1'];
+    await says(({ done }) => done.length === 1);
+    const { actor, reason, onlyOff, machine, doubt } = await inputOf('replace-zone01-worker-1');
+    assert.deepEqual([actor, onlyOff, machine, doubt], ['watch:zone01', true, 'worker-1', undefined]);
     assert.match(reason ?? '', /^stopped since .*; alice lets the watch replace it$/);
-    const [first, second = 0] = waited.get('zone01') ?? [];
-    assert.equal(first, HOUR);
-    assert.ok(second <= 2 * MINUTE, `looks again after ${second} ms`);
+    said.off = [];
+    await says(({ off }) => off.length === 0);
   });
 
-  test('does not try again what failed, until the machine was on', async () => {
-    const off = ['border-0'];
-    const { done, failed } = await watched('zone02', [off, off, off, off], { afterMs: 1 });
-    assert.deepEqual([done.length, Object.keys(failed)], [1, ['i-border-0']]);
-    assert.match(failed['i-border-0'] ?? '', /only a worker can join/);
-    assert.deepEqual((await watched('zone03', [off, off, []], { afterMs: 1 })).failed, {});
+  test('does not try again what failed, until the machine was on', async (t) => {
+    const { said, says } = await watch(t, 'zone02', { most: 3 });
+    said.off = ['border-0'];
+    const { done, failed } = await says((watched) => 'i-border-0' in watched.failed);
+    assert.equal(done.length, 1);
+    assert.match(failed['i-border-0'] ?? '', /none can be had/);
+    said.off = [];
+    assert.deepEqual((await says((watched) => !('i-border-0' in watched.failed))).done, done);
+  });
+
+  test('reports what one witness says, and replaces by the word of two', async (t) => {
+    const { said, says } = await watch(t, 'zone03');
+    said.silent = { border: ['i-worker-1'] };
+    const { done, unhealthy } = await says(({ because = '' }) => because.includes('two witnesses'));
+    assert.deepEqual([done, unhealthy], [[], 'kubelets: border']);
+    said.silent = { ...said.silent, Kubernetes: ['i-worker-1'] };
+    const { reason, orSilent } = await inputOf('replace-zone03-worker-1');
+    assert.equal(orSilent, true);
+    assert.match(reason ?? '', /^silent for Kubernetes and border since/);
+  });
+
+  test('asks where too many are off, and counts that as no replacement', async (t) => {
+    const { said, says } = await watch(t, 'zone04');
+    said.off = ['worker-0', 'worker-1'];
+    assert.match((await inputOf('replace-zone04-worker-0')).doubt ?? '', /^2 of 4 machines are off/);
+    assert.deepEqual((await says(({ off }) => off.length === 2)).done, []);
+  });
+
+  test('has the zone compared with its manifest once a day', async (t) => {
+    await watch(t, 'zone05', { comparedAt: Date.now() - DAY - HOUR });
+    assert.equal((await inputOf('drift-zone05')).actor, 'watch:zone05');
+    await assert.rejects(frame.env.client.workflow.getHandle('drift-zone01').describe(), /not found/);
   });
 });

@@ -9,6 +9,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
+import { Agent, fetch } from 'undici';
 import { freePort } from '../../clients/access/free-port.ts';
 import { obtain } from '../../sandbox/toolchain/index.ts';
 import { read } from '../agents/acme-fixture.ts';
@@ -53,6 +54,11 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
     images = await obtain('example-images');
     outside = await Outside.start(folder, {
       clients: [{ ...CLIENT, redirect_uris: [`https://handbook.${DOMAIN}/oauth2/callback`] }],
+      features: {
+        registration: { enabled: true },
+        registrationManagement: { enabled: true },
+        clientCredentials: { enabled: true },
+      },
     });
     const { authority, directory, issuer } = outside;
     const https = { contact: 'ops@example.test', directory, authority };
@@ -134,6 +140,25 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
     await good('service', 'restart', ZONE, 'registry', '--yes', '--soak', '1s');
     const { stdout } = await good(...through, 'list-tags', '--tls-verify=false', there);
     assert.deepEqual((JSON.parse(stdout) as { Tags: string[] }).Tags, ['1']);
+  });
+
+  test('a client of the provider: what its container finds is good for a token', async () => {
+    const text = readFileSync(join(EXAMPLES, 'services/site.yml'), 'utf8')
+      .replaceAll('site', 'client')
+      .replace('num_instances: 2', 'num_instances: 1\n  oauth2_clients: [{ name: client }]')
+      .replace(/respond .*/, 'file_server {\n              root /run/secrets\n            }');
+    await apply(file('client.yml', text));
+    const found = (name: string) =>
+      until(`${name} to be served`, 120, async () => {
+        const page = await browser().open(`https://client.${DOMAIN}/client.client-${name}`);
+        return page.status === 200 && page.text;
+      });
+    const answer = await fetch(`${outside.issuer}/token`, {
+      ...{ method: 'POST', body: new URLSearchParams({ grant_type: 'client_credentials' }) },
+      headers: { authorization: `Basic ${btoa(`${await found('id')}:${await found('secret')}`)}` },
+      dispatcher: new Agent({ connect: { ca: outside.authority } }),
+    });
+    assert.equal(answer.status, 200);
   });
 
   test('handbook: for who is signed in, and for nobody else', async () => {

@@ -58,6 +58,16 @@ const VARIANTS: Readonly<Record<string, () => Promise<void>>> = {
     assert.equal(code, 1, stderr);
     assert.match(stderr, /web@\d+ cannot run: image "[^"]+" cannot be had: \S/);
   },
+  'a second one takes back one that gets nowhere, and a third waits for it': async () => {
+    assert.equal((await roll(ill(), '--detach')).code, 0);
+    await untilBegan('start');
+    assert.equal((await roll(versionFile('v7'))).code, 3, 'refused without an option');
+    assert.equal((await roll(versionFile('v7'), '--supersede', '--soak', '15s', '--detach')).code, 0);
+    assert.match((await follow()).stdout, /superseded by roll-zone05-web_next/);
+    const third = await roll(versionFile('v8'), '--queue');
+    assert.equal(third.code, 0, third.stderr);
+    assert.match((await good('service', 'history', ZONE, 'web')).stdout, /web v7[^]*web v8/);
+  },
   'it is aborted while it withdraws': () => aborted('withdraw', versionFile('v4')),
   'it is aborted while it stops old ones': () => aborted('stop', versionFile('v5')),
   'it is aborted once old ones have stopped': () => aborted('watch', versionFile('v6')),

@@ -3,36 +3,21 @@
  * is lost, neither when the upgrade is aborted nor when the old zone is gone.
  */
 import assert from 'node:assert/strict';
-import { Resolver } from 'node:dns';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import type { LookupFunction } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { loadContext } from '../../connections/contexts.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { startLoad, type Load } from '../../sandbox/load/load.ts';
 import { endProcesses } from '../../sandbox/processes.ts';
 import { inside, kubectl, machinesOf, type Machine } from '../system/machines.ts';
 import { good, json, root, run, sandbox, until } from '../system/person.ts';
+import { lookup } from './own-zone.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 const [OLD, NEW] = ['zone07', 'zone08'];
 const UPGRADE = `upgrade-${OLD}`;
 const URL_ = 'http://web.dev.zonewright.test/';
-
-/** As everybody's computer does it, for each connection: what the resolver remembers included. */
-const lookup = (): LookupFunction => {
-  const resolver = new Resolver();
-  resolver.setServers([...(loadContext('sandbox').dns?.resolvers ?? [])]);
-  return (name, _options, callback) =>
-    resolver.resolve4(name, (error, addresses = []) =>
-      callback(
-        error,
-        addresses.map((address) => ({ address, family: 4 })),
-      ),
-    );
-};
 
 suite('a zone takes the place of another', { timeout: 2_400_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-upgrade-'));

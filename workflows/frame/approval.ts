@@ -10,11 +10,15 @@ const approved = new WeakSet<Course>();
 /** Operations that began before held their zone while people thought. */
 const ASKS_FIRST = 'asks-before-admission';
 
+/** What another workflow begins was approved with that: a watch, by the person who lets it replace machines. */
+const isApprovedWithParent = ({ input }: Course): boolean =>
+  workflowInfo().parent !== undefined && input.doubt === undefined;
+
 /** Has a plan approved while others may work on the zone; whoever brings an approval, or holds no zone, is asked later or never. */
 export async function askFirst(operation: Course, body: () => Promise<unknown>): Promise<void> {
   const { row, input } = operation;
   const asks = row.approval && row.conflicts !== 'nothing' && input.approvedPlan === undefined;
-  if (asks && workflowInfo().parent === undefined && patched(ASKS_FIRST)) await lookFirst(operation, body);
+  if (asks && !isApprovedWithParent(operation) && patched(ASKS_FIRST)) await lookFirst(operation, body);
 }
 
 /** Says that an earlier run of the operation has changed something already: it was approved, where that is needed. */
@@ -54,9 +58,8 @@ export const questionKey = (plan: string): string =>
   sha256Hex(canonicalJson({ plan, run: workflowInfo().firstExecutionRunId })).slice(0, 12);
 
 async function mustAgree(operation: Course, planHash: string, what: string): Promise<void> {
-  // What another workflow begins was approved with that: a watch, by the person who lets it replace machines.
-  if (operation.input.approvedPlan === undefined && workflowInfo().parent !== undefined) return;
-  const { approvedPlan = approvedFirst(operation) } = operation.input;
+  if (operation.input.approvedPlan === undefined && isApprovedWithParent(operation)) return;
+  const { approvedPlan = approvedFirst(operation), doubt } = operation.input;
   if (approvedPlan === planHash) return;
   if (approvedPlan !== undefined) {
     throw declined(
@@ -65,7 +68,7 @@ async function mustAgree(operation: Course, planHash: string, what: string): Pro
   }
   const choice = await operation.ask({
     id: `approve-${questionKey(planHash)}`,
-    text: `Approve plan ${planHash.slice(0, 12)} to ${what}?`,
+    text: `Approve plan ${planHash.slice(0, 12)} to ${what}${doubt === undefined ? '' : `, although ${doubt}`}?`,
     choices: ['approve', 'reject'],
     default: 'reject',
   });

@@ -34,9 +34,11 @@ export function manifestWriter(
 ): ManifestWriter {
   const name = { bucket: facts.bucket, key: manifestKey(zone) };
   const { change, forget, flush, noted, ...ledger } = openLedger(operation, name);
+  let isActive = false;
   const followFailure = async ({ kept, stuck }: FailedEnd) => {
     await flush();
-    if (kept) return;
+    // A zone that has become active is no longer this creation's to give up.
+    if (kept || (operation.undos.entries.length === 0 && isActive)) return;
     if (stuck.length === 0) operation.zoneEnds();
     await forget(noted(stuck), stuck.length === 0 ? 'destroyed' : 'destroying');
   };
@@ -47,7 +49,10 @@ export function manifestWriter(
         await operation.act('manifest.open', { ...change(), spec, facts }, 'beginning the manifest');
       operation.afterFailure(followFailure);
     },
-    close: (state) => flush(state),
+    close: async (state) => {
+      await flush(state);
+      isActive = state === 'active';
+    },
   };
 }
 

@@ -52,6 +52,12 @@ async function begin(operation: Operation, input: Input): Promise<Course> {
   }
   const manifest = zoneParts(operation, input);
   await manifest.hold();
+  if (outline.watch !== undefined) {
+    const watched = { zone, selfReplace: input.spec.selfReplace, approvedBy: input.actor };
+    await operation.pastReturn(outline.watch, () =>
+      operation.act('zone.watched', watched, 'changing its watch'),
+    );
+  }
   await manifest.specify(input.spec, input.imageId);
   for (let at = 0; at < (outline.rules ?? 0); at++) {
     const rules = await partAt(operation, 'UpdateZone', 'rules', at);

@@ -1,6 +1,7 @@
 import type { FoundService } from '../../activities/services/found.ts';
 import { operations } from '../../domain/operations.ts';
 import { isRoll, wishHash } from '../../domain/services/change.ts';
+import { instancesText } from '../../domain/services/instances.ts';
 import { generationsOf, type RecordedService, type Running } from '../../domain/services/record.ts';
 import { isSame } from '../../domain/services/same.ts';
 import { approve } from '../frame/approval.ts';
@@ -27,6 +28,17 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
     const keeper = servicesKeeper(operation, input, ground.recorded);
     await correctRecord(keeper, ground.recorded, { [service]: found });
     const running = plainly(found);
+    const [runs, ...others] = running.generations;
+    const isSo = others.length === 0 && !input.restart && isSame(ground.recorded[service]?.spec, input.spec);
+    // The roll before it was taken back to just what this one wants.
+    if (input.queued && runs && isSo)
+      return {
+        service,
+        version: runs.version,
+        instances: instancesText(service, runs),
+        stopped: '',
+        cut: [],
+      };
     const plan = await planned(operation, 'RollingServiceUpdate', { ...input, running });
     await approve(operation, plan.hash, what);
     return isRoll(plan)

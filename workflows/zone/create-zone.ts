@@ -37,6 +37,13 @@ export const createZone = (raw: unknown): Promise<CreateZoneResult> =>
     const refs = await applyPlan(operation, machines, { refs: below, ledger: manifest, inRuns: true });
     const answered = await deepHealth(operation, plan, refs);
     await manifest.close('active');
+    const { selfReplace } = input.spec;
+    if (selfReplace !== undefined) {
+      const watched = { zone: plan.zone, selfReplace, approvedBy: input.actor };
+      await operation.pastReturn(`${plan.zone} is active`, () =>
+        operation.mustAct('zone.watched', watched, 'beginning its watch'),
+      );
+    }
     return {
       zone: plan.zone,
       domain: plan.domain,

@@ -61,6 +61,21 @@ export async function lookAtService(raw: unknown) {
 export const lookAtZone = async (raw: unknown): Promise<ClusterState> =>
   clusterOf(parse(zoneInput, raw, 'the input of LookAtZone').zone);
 
+const healthInput = zoneInput.extend({
+  directors: z.array(z.strictObject({ machine: z.string(), instanceId: z.string(), privateIp: z.ipv4() })),
+});
+
+/** How each layer of a zone is, as its watch sees it. */
+export async function lookAtHealth(raw: unknown) {
+  const { zone, directors } = parse(healthInput, raw, 'the input of LookAtHealth');
+  return scheduleLook(
+    'cluster.watch',
+    { directors, limitMs: 0 },
+    briefly(`looking at the health of ${zone}`),
+    zone,
+  );
+}
+
 /** What controllers of its cluster have made in the account, for a person who plans to do without the zone. */
 export async function lookAtClusterMade(raw: unknown): Promise<ClusterMade> {
   const { zone } = parse(zoneInput, raw, 'the input of LookAtClusterMade');

@@ -23,6 +23,9 @@ const OWN_FILTERS: Readonly<Record<string, (record: InstanceRecord) => string>> 
 /** Filters on what a terminated instance no longer has. */
 const OF_THE_LIVING = /^(vpc-id|subnet-id|private-ip-address|network-interface|instance\.group)/;
 
+/** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/monitoring-system-instance-status-check.html */
+const UNREACHED = { status: 'impaired', details: { item: [{ name: 'reachability', status: 'failed' }] } };
+
 export function describeInstances(world: World): Rule {
   return {
     name: 'describe-instances',
@@ -41,8 +44,11 @@ export function describeInstances(world: World): Rule {
       };
       if (call.action === 'DescribeInstanceStatus') {
         const statuses = itemsOf(fields, 'instanceStatusSet').filter((each) => wanted(each['instanceId']));
-        for (const status of statuses)
-          status['instanceState'] = stateXml(world.instances.get(String(status['instanceId']))!);
+        for (const status of statuses) {
+          const record = world.instances.get(String(status['instanceId']))!;
+          status['instanceState'] = stateXml(record);
+          if (record.isCutOff && record.state === 'running') status['instanceStatus'] = UNREACHED;
+        }
         const shown = statuses.filter(
           (each) => all || world.instances.get(String(each['instanceId']))?.state === 'running',
         );

@@ -40,6 +40,11 @@ export class Front {
     await this.#send('POST', 'quotas', changed);
   }
 
+  /** Pulls the cables of instances, which go on running, or puts them back. */
+  async links(instances: readonly string[], up: boolean): Promise<void> {
+    await this.#send('POST', 'links', { instances, up });
+  }
+
   async #get(path: string): Promise<unknown> {
     const response = await fetch(`${this.#base}/${path}`);
     if (!response.ok)

@@ -164,6 +164,12 @@ const adopt: ZoneStep = {
   },
 };
 
+const checkDrift: ZoneStep = {
+  type: 'CheckDrift',
+  prepare: async (lab, zone, run) =>
+    startOn(await manifestOf(lab, zone), run, 'drift', { bucket: lab.context.store.bucket }),
+};
+
 /** `withdraw` leads the names nowhere again. */
 const promote = (withdraw: boolean): ZoneStep => ({
   type: 'PromoteZone',
@@ -185,7 +191,11 @@ export const ZONE_ROWS: readonly ZoneRow[] = [
     steps: [promote(false), promote(true)],
     isOneAct: true,
   },
-  { name: 'a zone is adopted of which all is there', steps: [adopt], isOneAct: true },
+  {
+    name: 'a zone is compared and adopted of which all is there',
+    steps: [checkDrift, adopt],
+    isOneAct: true,
+  },
   { name: 'what is left of a lost zone is wiped', steps: [wipe], isOneAct: true },
   { name: 'etcd is backed up, the backup proven again', steps: [backUp, proveBackup] },
   { name: 'a service comes, is rolled and goes', steps: [applyService, rollService, removeService] },

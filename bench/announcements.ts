@@ -1,0 +1,33 @@
+/** How long it takes from a node's word that an instance serves until every router has loaded it. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { withDiscovery } from '../activities/cloud/discovery.ts';
+import type { EtcdAccess } from '../activities/cloud/etcd.ts';
+import { behind, readRouting } from '../activities/services/routing.ts';
+import { agentKey, definitionKey, memberKey, presenceKey } from '../domain/discovery/keys.ts';
+
+const [NODE, SERVICE] = ['i-0bench.worker.zone.local', 'announced'];
+
+/** @returns seconds of each, the quickest first */
+export async function announcements(access: EtcdAccess, count: number): Promise<number[]> {
+  const put = (key: string, value: object) =>
+    withDiscovery(access, (client) => client.put(key).value(JSON.stringify(value)).exec());
+  await put(memberKey(NODE), { podCidr: '127.18.0.0/16', instanceId: 'i-0bench', name: 'worker-9' });
+  await put(agentKey(NODE), { bootId: 'bench', at: new Date().toISOString() });
+  await put(definitionKey(SERVICE), { scheme: 'http', port: 8080 });
+  const seconds: number[] = [];
+  for (let number = 1; number <= count; number++) {
+    const began = performance.now();
+    await put(presenceKey(NODE, SERVICE, number), {
+      address: `127.18.0.1:${10_000 + number}`,
+      pod: '',
+      uid: '',
+    });
+    for (;;) {
+      const routing = await readRouting(access, SERVICE);
+      if (routing.hosts.has(number) && behind(routing).length === 0) break;
+      await sleep(5);
+    }
+    seconds.push((performance.now() - began) / 1_000);
+  }
+  return seconds.toSorted((a, b) => a - b);
+}

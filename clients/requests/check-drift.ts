@@ -1,0 +1,22 @@
+import { driftText } from '../../domain/zone/drift.ts';
+import { activeZone } from '../zones/find-zone.ts';
+import { operationRequest, type OperationRequest } from './request.ts';
+import type { Sources } from './sources.ts';
+
+/** @throws {ClientError} when there is no such zone, or it is not active */
+export async function prepareCheckDrift(
+  { context }: Sources,
+  name: string,
+): Promise<OperationRequest<'CheckDrift'>> {
+  const { zone, environment, domain } = await activeZone(name, context);
+  return operationRequest({
+    type: 'CheckDrift',
+    id: `drift-${zone}`,
+    question: `Compare ${domain} with its manifest?`,
+    plan: `compare what AWS has of ${domain} with its manifest; nothing is changed`,
+    document: { zone },
+    hash: 'compare',
+    input: { zone, environment, bucket: context.store.bucket },
+    done: driftText,
+  });
+}

@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { parse as parseYaml } from 'yaml';
+import { serviceName } from '../../domain/services/attributes.ts';
+import { coreServices } from '../../domain/services/core.ts';
+import { serviceSchema } from '../../domain/services/service.ts';
+import type { ZoneSpecInput } from '../../domain/zone/spec.ts';
+import { activeZone } from '../decisions/zones.ts';
+
+function servicesOf(changes: Partial<ZoneSpecInput>) {
+  const { spec, facts } = activeZone(changes).manifest ?? assert.fail();
+  const read = coreServices(spec, facts ?? assert.fail()).map(
+    (one) => [serviceName.parse(one.service), serviceSchema.parse(one.spec)] as const,
+  );
+  return new Map(read);
+}
+
+test("the zone's own services are read by the schema of everybody's, and are those that its file asks for", () => {
+  const plain = servicesOf({});
+  const groups = ['zonewright-haproxy', 'zonewright-presence', 'etcd-discovery'].map(
+    (name) => plain.get(name)?.scheduling_group,
+  );
+  assert.deepEqual(groups, ['border', 'worker', 'director']);
+  const more = [...servicesOf({ router: 'every-node' }).keys()].filter((name) => !plain.has(name));
+  assert.deepEqual(more, ['zonewright-node-router']);
+});
+
+test('their monitoring endpoints are exactly what Prometheus asks', () => {
+  const file = join(import.meta.dirname, '../../examples/images/zone/files/monitoring/prometheus.yml');
+  const { scrape_configs } = parseYaml(readFileSync(file, 'utf8')) as {
+    scrape_configs: { job_name: string }[];
+  };
+  const asked = scrape_configs.flatMap((job) =>
+    [...JSON.stringify(job).matchAll(/:(\d{4})"/g)].map(([, port]) => `${job.job_name} ${port}`),
+  );
+  const declared = [...servicesOf({ monitoring: true }).values()]
+    .flatMap(({ monitoring_endpoints }) => monitoring_endpoints)
+    .map(({ job_name, port }) => `${job_name} ${port}`);
+  assert.deepEqual(declared.toSorted(), asked.toSorted());
+});

@@ -1,0 +1,149 @@
+/** A living zone is changed: ports, borders, its director. What somebody else changes is found. */
+import { AuthorizeSecurityGroupIngressCommand, RevokeSecurityGroupIngressCommand } from '@aws-sdk/client-ec2';
+import assert from 'node:assert/strict';
+import { Resolver } from 'node:dns/promises';
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { after, before, suite, test } from 'node:test';
+import { withAws } from '../../connections/aws.ts';
+import { loadContext } from '../../connections/contexts.ts';
+import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import { discoveryAccess, ETCDCTL } from '../operations/harness/discovery-keys.ts';
+import { inside, powerCut } from '../system/machines.ts';
+import { good, json, sandbox, until } from '../system/person.ts';
+import { OwnZone } from './own-zone.ts';
+
+suite('a zone that is changed', { timeout: 2_400_000 }, () => {
+  const zone = new OwnZone(11);
+  before(async () => {
+    await zone.create({ 'dns.privateZone': true });
+    await zone.serve(2);
+  });
+  after(() => zone.destroy());
+
+  const drift = async () => (await good('zone', 'drift', zone.name)).stdout;
+  const SAME = /is as its manifest says: \d\d parts compared/;
+  const fromOutside = (name: string) => {
+    const resolver = new Resolver();
+    resolver.setServers([sandbox().addresses.resolver]);
+    return resolver.resolve4(name);
+  };
+  /** What the resolver of the VPC answers, which knows nothing of borders. */
+  const fromVpc = async (name: string) => {
+    const ask = `dns.setServers(['169.254.169.253']); dns.resolve4('${name}', (e, a) => console.log(e?.code ?? a.sort().join()))`;
+    return (await inside(await zone.machine('worker-0'), '/usr/local/bin/node', '-e', ask)).trim();
+  };
+
+  test('is healthy in each layer, and as its manifest says', async () => {
+    await zone.heals();
+    assert.match(await drift(), SAME);
+  });
+
+  test('runs its own services as it says, and knows the hosts of others', async () => {
+    type Core = { services: { unit: string; spec: { scheduling_group: string } }[] };
+    for (const { unit, spec } of (await json<Core>('service', 'core', zone.name)).services) {
+      const machine = await zone.machine(`${spec.scheduling_group.replace('all', 'worker')}-0`);
+      assert.equal(await inside(machine, 'systemctl', 'is-active', unit), 'active\n', unit);
+    }
+    const border = await zone.machine('border-0');
+    const group = await inside(
+      border,
+      ...ETCDCTL,
+      ...((await discoveryAccess(border)) ?? []),
+      'get',
+      '/groups/web',
+    );
+    assert.ok(group.includes(btoa('["worker-0.zone.local"]')), group);
+  });
+
+  test('has the names of its machines in a private hosted zone, for its own VPC alone', async () => {
+    const { id, privateIp } = await zone.machine('director-0');
+    for (const name of [id, `${id}.director`, `${id}.director-0`, 'director-0', 'director'])
+      assert.equal(await fromVpc(`${name}.zone.local`), privateIp, name);
+    await assert.rejects(fromOutside('director.zone.local'), { code: 'ENOTFOUND' });
+  });
+
+  test('opens a port and closes it; a rule of somebody else stays, and is shown as drift', async () => {
+    const { publicIp: host } = await zone.machine('border-0');
+    /** Nothing listens there: the machine refuses whom its security group lets through. */
+    const isOpen = async () => {
+      const socket = connect({ host, port: 6379 });
+      const refused = once(socket, 'error', { signal: AbortSignal.timeout(3_000) });
+      return refused
+        .then(
+          () => true,
+          () => false,
+        )
+        .finally(() => socket.destroy());
+    };
+    const { made } = await json<ZoneManifest>('zone', 'show', zone.name);
+    const GroupId = made.find(({ step }) => step === 'network/security-group-border')?.ref?.id;
+    const rule = {
+      GroupId,
+      IpPermissions: [{ IpProtocol: 'tcp', FromPort: 23, ToPort: 23, IpRanges: [{ CidrIp: '0.0.0.0/0' }] }],
+    };
+    const context = loadContext('sandbox');
+    await withAws(context, ({ ec2 }) => ec2.send(new AuthorizeSecurityGroupIngressCommand(rule)));
+    assert.equal(await isOpen(), false);
+    const wider = { 'border.publicPorts': [80, 443, 6379] };
+    assert.match((await zone.update(wider, '--plan')).stdout, /\+ in tcp 6379 from 0\.0\.0\.0\/0/);
+    await zone.update(wider);
+    assert.equal(await isOpen(), true);
+    await zone.update({ 'border.publicPorts': [80, 443] });
+    assert.equal(await isOpen(), false);
+    assert.match(await drift(), /in 1 of \d+ parts:\n~ network\/security-group-rules-border.*\n.*tcp 23-23/);
+    await withAws(context, ({ ec2 }) => ec2.send(new RevokeSecurityGroupIngressCommand(rule)));
+  });
+
+  test('gives its only border another machine, at the same addresses', async () => {
+    const old = await zone.machine('border-0');
+    await good('node', 'replace', zone.name, 'border-0', '--yes', '--on-failure', 'keep');
+    const { id, publicIp, privateIp } = await zone.machine('border-0');
+    assert.deepEqual([id === old.id, publicIp, privateIp], [false, old.publicIp, old.privateIp]);
+    assert.equal((await fetch(`http://${publicIp}/web`)).status, 200);
+    assert.equal(await fromVpc(`${old.id}.zone.local`), 'ENOTFOUND');
+  });
+
+  test('gets a second border and larger machines, and loses no request', async (t) => {
+    const load = zone.load();
+    t.after(() => load.stop());
+    await zone.update({
+      'border.count': 2,
+      'border.instanceType': 't3.medium',
+      'director.instanceType': 'm6i.large',
+    });
+    const { sent, failed, errors } = load.report();
+    t.diagnostic(`${failed} of ${sent} requests failed`);
+    assert.deepEqual([sent > 100, failed, errors], [true, 0, {}]);
+    assert.equal((await fromOutside(`border.${zone.domain}`)).length, 2);
+    assert.match((await good('etcd', 'backups', zone.name)).stdout, /before-update.*proven/);
+    assert.match((await zone.update({}, '--plan')).stdout, /is as the file says/);
+    await zone.heals();
+  });
+
+  test('is served by the other border when one loses its power, which its watch replaces', async (t) => {
+    await zone.update({ selfReplace: { afterSeconds: 1 } });
+    const old = await zone.machine('border-1');
+    const load = zone.load();
+    t.after(() => load.stop());
+    await powerCut(old);
+    const seconds = await zone.watchSays('that it has replaced one', ({ done }) => done.length === 1);
+    const { sent, failed } = load.report();
+    t.diagnostic(`replaced after ${seconds} s; ${failed} of ${sent} requests failed`);
+    assert.equal((await fetch(`http://${old.publicIp}/web`)).status, 200);
+    // Those that were on their way to it; whoever comes later tries the next address, as browsers do.
+    assert.ok(failed <= 10, `${failed} of ${sent}`);
+  });
+
+  test('goes back to one border, and keeps nothing of the other', async () => {
+    await zone.update({ 'border.count': 1 });
+    const { publicIp, privateIp } = await zone.machine('border-0');
+    await until(
+      'one address',
+      20,
+      async () => (await fromOutside(`border.${zone.domain}`)).join() === publicIp,
+    );
+    assert.equal(await fromVpc('router.zone.local'), privateIp);
+    assert.match(await drift(), SAME);
+  });
+});

@@ -1,0 +1,140 @@
+/** A zone that one file of tests has for itself, and changes as it likes. It begins with one machine of each role. */
+import assert from 'node:assert/strict';
+import { Resolver } from 'node:dns';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import type { LookupFunction } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseDocument } from 'yaml';
+import { loadContext } from '../../connections/contexts.ts';
+import type { LayerHealth } from '../../domain/zone/health.ts';
+import { zoneName } from '../../domain/zone/spec.ts';
+import { readWatch } from '../../clients/zones/watch.ts';
+import { connectTemporal } from '../../connections/temporal.ts';
+import type { Watched } from '../../domain/zone/watch.ts';
+import { startLoad, type Load } from '../../sandbox/load/load.ts';
+import { machinesOf, type Machine } from '../system/machines.ts';
+import { good, root, run, until } from '../system/person.ts';
+import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
+
+/** As everybody's computer does it, for each connection: what the resolver remembers included. */
+export const lookup = (): LookupFunction => {
+  const resolver = new Resolver();
+  resolver.setServers([...(loadContext('sandbox').dns?.resolvers ?? [])]);
+  return (name, _options, callback) =>
+    resolver.resolve4(name, (error, addresses = []) =>
+      callback(
+        error,
+        addresses.map((address) => ({ address, family: 4 })),
+      ),
+    );
+};
+
+/** Values of a zone's file by their paths: `border.count`. */
+type Changes = Readonly<Record<string, unknown>>;
+
+export class OwnZone {
+  readonly name: string;
+  readonly domain: string;
+  readonly #folder = mkdtempSync(join(tmpdir(), 'zonewright-zone-'));
+  readonly #document = parseDocument(readFileSync(ZONE_FILE, 'utf8'));
+
+  constructor(index: number) {
+    this.name = zoneName(index);
+    this.domain = `${this.name}.dev.zonewright.test`;
+    this.file({
+      ...{ zone: index, 'image.recipe': join(root, 'examples/images/zone'), 'workers.0.count': 1 },
+      ...{
+        'kubernetes.podCidr': `10.${60 + index}.0.0/16`,
+        'kubernetes.serviceCidr': `10.${92 + index}.0.0/16`,
+      },
+    });
+  }
+
+  /** Changes its file for good; returns where that lies. */
+  file(changes: Changes): string {
+    for (const [path, value] of Object.entries(changes))
+      this.#document.setIn(path.split('.'), this.#document.createNode(value));
+    return this.#write('zone.yaml', String(this.#document));
+  }
+
+  #write(name: string, text: string): string {
+    writeFileSync(join(this.#folder, name), text);
+    return join(this.#folder, name);
+  }
+
+  async create(changes: Changes): Promise<void> {
+    await sharedSandbox();
+    await good('zone', 'create', this.file(changes), '--yes', '--on-failure', 'keep');
+  }
+
+  update(changes: Changes, ...options: string[]) {
+    return good('zone', 'update', this.file(changes), '--yes', '--on-failure', 'keep', ...options);
+  }
+
+  async destroy(): Promise<void> {
+    await good('zone', 'destroy', this.name, '--yes', '--on-failure', 'keep');
+    rmSync(this.#folder, { recursive: true });
+  }
+
+  async machine(name: string): Promise<Machine> {
+    return (await machinesOf(this.name)).get(name) ?? assert.fail(`${name} does not run`);
+  }
+
+  /** The service of the examples. */
+  async serve(instances: number): Promise<void> {
+    const text = readFileSync(join(root, 'examples/services.yml'), 'utf8')
+      .replace('instances: 5', `instances: ${instances}`)
+      .replace('available: 4', `available: ${instances - 1}`);
+    await good(
+      'service',
+      'apply',
+      this.#write('services.yml', text),
+      '--zone',
+      this.name,
+      '--yes',
+      '--soak',
+      '1s',
+    );
+  }
+
+  /** People who ask it by the name of all borders. */
+  load(): Load {
+    return startLoad({
+      url: `http://border.${this.domain}/web`,
+      rate: 10,
+      keepAlive: false,
+      lookup: lookup(),
+      timeoutMs: 30_000,
+    });
+  }
+
+  /** Layers that `zone health` does not call healthy, each with its first problem. */
+  async ills(): Promise<string[]> {
+    const { code, stdout, stderr } = await run('zone', 'health', this.name, '--json');
+    const { layers = assert.fail(stdout + stderr) } = JSON.parse(stdout) as { layers?: LayerHealth[] };
+    const ill = layers.filter(({ state }) => state !== 'healthy');
+    assert.equal(code, ill.length === 0 ? 0 : 1);
+    return ill.map(({ layer, problems }) => `${layer}: ${problems[0]}`);
+  }
+
+  async heals(): Promise<void> {
+    const isHealthy = async () => {
+      assert.deepEqual(await this.ills(), []);
+      return true;
+    };
+    await until(`${this.name} to be healthy`, 300, isHealthy, 5_000);
+  }
+
+  /** @returns after how many seconds its watch said so */
+  async watchSays(what: string, holds: (watched: Watched) => boolean): Promise<number> {
+    const [since, client] = [Date.now(), await connectTemporal(loadContext('sandbox'))];
+    const says = async () => {
+      const watched = await readWatch(client, this.name);
+      assert.ok(watched && holds(watched), JSON.stringify(watched));
+      return true;
+    };
+    await until(`the watch to say ${what}`, 600, says, 1_000).finally(() => client.connection.close());
+    return Math.round((Date.now() - since) / 1_000);
+  }
+}

@@ -1,0 +1,111 @@
+/** The two looks of a watch, at EC2 and from a border. Each is one activity that returns when something has changed. */
+import {
+  ActivityCancellationType,
+  CancellationScope,
+  condition,
+  isCancellation,
+  sleep,
+  TemporalFailure,
+} from '@temporalio/workflow';
+import { HOUR, MINUTE } from '../../domain/durations.ts';
+import { reasonOf } from '../../domain/reasons/failure.ts';
+import { gistOf, type ClusterHealth } from '../../domain/zone/health.ts';
+import { knownOf, type MachinesSeen } from '../../domain/zone/witnesses.ts';
+import { scheduleLook } from '../frame/activities.ts';
+import type { WatchState } from './watch-state.ts';
+
+export const TROUBLE_MS = 5 * MINUTE;
+/** After which each says what it sees, though nothing has changed. That from a border does not beat: so long its death is unseen. */
+export const LOOK_MS = { machines: HOUR, cluster: 5 * MINUTE };
+
+type Place = Pick<WatchState, 'zone' | 'bucket'>;
+
+/** Credentials that have expired, a policy that is wrong for a while: the zone is watched on. */
+export function reasonOrThrow(error: unknown): string {
+  if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
+  return reasonOf(error);
+}
+
+export const lookAtMachines = ({ zone, bucket }: Place, known: readonly string[], limitMs: number) =>
+  scheduleLook(
+    'machines.watch',
+    { bucket, zone, known, limitMs },
+    {
+      startToCloseTimeout: limitMs + 10 * MINUTE,
+      heartbeatTimeout: '3 minutes',
+      cancellationType: ActivityCancellationType.TRY_CANCEL,
+      retry: { initialInterval: '5 seconds', backoffCoefficient: 2, maximumInterval: '5 minutes' },
+      summary: known.length === 0 ? 'all machines are on' : `${known.length} machines are off or ill`,
+    },
+  );
+
+const lookFromBorder = ({ zone }: Place, { directors = [] }: MachinesSeen, known: string | undefined) =>
+  scheduleLook(
+    'cluster.watch',
+    { directors, known, limitMs: LOOK_MS.cluster },
+    {
+      scheduleToStartTimeout: MINUTE,
+      startToCloseTimeout: (known === undefined ? 0 : LOOK_MS.cluster) + MINUTE / 3,
+      cancellationType: ActivityCancellationType.ABANDON,
+      retry: { maximumAttempts: 5 },
+      summary: 'looking at the health of the zone',
+    },
+    zone,
+  );
+
+/** What is seen of a zone; a text is why nothing is. */
+export class Sight {
+  machines: MachinesSeen | string | undefined;
+  cluster: ClusterHealth | string | undefined;
+  readonly #place: Place;
+  readonly #scope = new CancellationScope();
+  #fromBorder: CancellationScope | undefined;
+  #isNew = false;
+
+  constructor(place: Place) {
+    this.#place = place;
+    this.#scope.run(() => this.#watchMachines()).catch(unlessCancelled);
+  }
+
+  /** Returns when either look has, or after `ms`. */
+  async next(ms: number | undefined): Promise<void> {
+    await (ms === undefined ? condition(() => this.#isNew) : condition(() => this.#isNew, ms));
+    this.#isNew = false;
+  }
+
+  close(): void {
+    this.#scope.cancel();
+  }
+
+  async #watchMachines(): Promise<void> {
+    for (;;) {
+      const before = typeof this.machines === 'object' ? this.machines : undefined;
+      const look = lookAtMachines(this.#place, before ? knownOf(before) : [], before ? LOOK_MS.machines : 0);
+      const seen = await look.catch(reasonOrThrow);
+      [this.machines, this.#isNew] = [seen, true];
+      if (typeof seen === 'string') await sleep(TROUBLE_MS, { summary: 'machines cannot be looked at' });
+      else if (!seen.active) return;
+      else if (JSON.stringify(seen) !== JSON.stringify(before)) {
+        // The border that looked may be the machine that has gone.
+        this.#fromBorder?.cancel();
+        this.#fromBorder = new CancellationScope();
+        this.#fromBorder.run(() => this.#watchCluster(seen)).catch(unlessCancelled);
+      }
+    }
+  }
+
+  async #watchCluster(seen: MachinesSeen): Promise<void> {
+    for (let known: string | undefined; ;) {
+      const health: ClusterHealth | string = await lookFromBorder(this.#place, seen, known).catch(
+        reasonOrThrow,
+      );
+      [this.cluster, this.#isNew] = [health, true];
+      known = typeof health === 'string' ? undefined : gistOf(health);
+      if (known === undefined) await sleep(TROUBLE_MS, { summary: 'nobody in the zone answers' });
+    }
+  }
+}
+
+function unlessCancelled(error: unknown): void {
+  if (!isCancellation(error)) throw error;
+}
