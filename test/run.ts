@@ -75,6 +75,7 @@ interface Sample {
 function runInTurn(files: readonly TestFile[], { seed, gate, room }: Sample): Promise<Totals> {
   const options = {
     ...{ root, concurrency: 1, print, limitMs: (gate ? 240 : 40) * MINUTE },
+    onTest: gate ? print : undefined,
     onResult: (path: string, result: FileResult) => (gate ? noteGate(root, path, result, seed) : undefined),
   };
   return withSharedSandbox(root, print, async () => {

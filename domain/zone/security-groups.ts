@@ -91,6 +91,7 @@ function borderRules(layout: ZoneLayout): Rules {
       tcp(ETCD_CLIENT, group('director'), 'health of etcd'),
       tcp(DISCOVERY_CLIENT, group('director'), 'discovery'),
       tcp(KUBELET, group('worker'), 'kubelet'),
+      tcp(10_256, group('worker'), 'health of kube-proxy'),
       everything(pods(layout), 'pods'),
       ...(['director', 'worker'] as const).flatMap((role) => monitored(layout, role, group(role))),
       ...logs(layout, group('border')),

@@ -31,8 +31,10 @@ interface Outcome {
 /**
  * Runs the file and reports it as failed when a test fails, when its process crashes, when it holds no test,
  * or when it takes longer than `limitMs` (it is then terminated).
+ *
+ * @param tell hears of each test as it ends, and what it has measured
  */
-export async function runFile(path: string, limitMs: number): Promise<FileResult> {
+export async function runFile(path: string, limitMs: number, tell?: (line: string) => void): Promise<FileResult> {
   const began = performance.now();
   const outcomes: Outcome[] = [];
   let output = '';
@@ -45,6 +47,11 @@ export async function runFile(path: string, limitMs: number): Promise<FileResult
   const stream = run({ files: [path], isolation: 'process', signal: limit.signal });
   stream.on('test:pass', (data) => outcomes.push({ data, failed: false }));
   stream.on('test:fail', (data) => outcomes.push({ data, failed: true }));
+  stream.on('test:complete', ({ name, nesting, details: { error, duration_ms: ms } }) => {
+    const why = error ? `: ${String(error.cause).slice(0, 1_500)}` : '';
+    if (nesting > 0) tell?.(`  ${error ? 'failed' : 'passed'} in ${Math.round(ms / 1_000)} s: ${name}${why}`);
+  });
+  stream.on('test:diagnostic', ({ message, nesting }) => nesting > 0 && tell?.(`    ${message}`));
   stream.on('test:stdout', ({ message }) => (output += message));
   stream.on('test:stderr', ({ message }) => (output += message));
   // Uncaught errors after the last test arrive as diagnostics of the file; the totals at the end carry no file.

@@ -13,6 +13,8 @@ export interface RunOptions {
   /** A file that takes longer is stopped and counts as failed. */
   readonly limitMs: number;
   readonly print: (text: string) => void;
+  /** Told of each test as it ends: a file of the gate takes up to an hour. */
+  readonly onTest?: ((line: string) => void) | undefined;
   /** Told of each file as it ends. */
   readonly onResult?: (path: string, result: FileResult) => void;
 }
@@ -23,7 +25,7 @@ export async function runFiles(files: readonly TestFile[], options: RunOptions):
   let totals = NOTHING;
   const takeNext = async (): Promise<void> => {
     for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
-      const result = await runFile(absolute(options.root, file), options.limitMs);
+      const result = await runFile(absolute(options.root, file), options.limitMs, options.onTest);
       totals = add(totals, result);
       options.onResult?.(file.path, result);
       options.print(fileLine(file.path, result));

@@ -65,7 +65,9 @@ export class OwnZone {
 
   async create(changes: Changes): Promise<void> {
     await sharedSandbox();
-    await good('zone', 'create', this.file(changes), '--yes', '--on-failure', 'keep');
+    // A sandbox that is kept between runs may have it from one that was interrupted.
+    const verb = (await machinesOf(this.name)).size === 0 ? 'create' : 'update';
+    await good('zone', verb, this.file(changes), '--yes', '--on-failure', 'keep');
   }
 
   update(changes: Changes, ...options: string[]) {
