@@ -27,7 +27,7 @@ const MARKS = { missing: '−', changed: '~', stray: '+' };
 export function driftText({ zone, compared, differing, differences }: Drift): string {
   if (differing === 0) return `${zone} is as its manifest says: ${compared} parts compared`;
   return [
-    `${zone} differs from its manifest in ${differing} of ${compared} parts:`,
+    `${zone} differs from its manifest in ${differing} of ${compared} parts`,
     ...differences.flatMap(({ change, kind, step, id, how }) => [
       [MARKS[change], step, `(${[resources[kind].noun, id ?? []].flat().join(' ')})`]
         .filter(Boolean)

@@ -1,4 +1,5 @@
 import { Context } from '@temporalio/activity';
+import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, suite, test, type TestContext } from 'node:test';
@@ -12,7 +13,9 @@ import { gistOf, layerOf, type ClusterHealth } from '../../domain/zone/health.ts
 import { WATCH_TYPE, watchId, type Watched } from '../../domain/zone/watch.ts';
 import { knownOf, type MachinesSeen } from '../../domain/zone/witnesses.ts';
 import { until } from '../system/until.ts';
-import { Frame, realServer } from './frame.ts';
+import { deploymentOptions, introduce, versionOf } from '../../workers/version.ts';
+import { realServer } from './frame.ts';
+import { toyBundle } from './toy-bundle.ts';
 
 const RULES = { environment: 'test', bucket: 'store', approvedBy: 'alice', afterMs: 1, most: 1 };
 const names = Object.fromEntries(
@@ -28,7 +31,9 @@ interface Said {
 }
 
 suite('the watch of a zone', () => {
-  let frame: Frame;
+  let env: TestWorkflowEnvironment;
+  let working: Promise<void>;
+  const over = Promise.withResolvers<void>();
   const zones = new Map<string, Said>();
   const machines = async ({ zone, known, limitMs }: MachinesWatched): Promise<MachinesSeen> => {
     for (;;) {
@@ -48,16 +53,27 @@ suite('the watch of a zone', () => {
       }
     };
   before(async () => {
-    frame = new Frame(await realServer());
-    await frame.startWorker('test/workflows/toys-watch.ts', [], { 'machines.watch': machines });
+    env = await realServer();
+    const workflowBundle = await toyBundle('test/workflows/toys-watch.ts');
+    const version = versionOf(workflowBundle);
+    const worker = await Worker.create({
+      ...{ connection: env.nativeConnection, taskQueue: QUEUES.aws, workflowBundle },
+      ...{ activities: { 'machines.watch': machines }, workerDeploymentOptions: deploymentOptions(version) },
+    });
+    working = worker.runUntil(over.promise);
+    await introduce(env.client, version);
   });
-  after(() => frame.close());
+  after(async () => {
+    over.resolve();
+    await working;
+    await env.teardown();
+  });
 
   /** At the end of the test the zone is no more, and its watch ends by itself. */
   async function watch(t: TestContext, zone: string, rules = {}) {
     const said: Said = { active: true, off: [], silent: {} };
     zones.set(zone, said);
-    const { client, nativeConnection: connection } = frame.env;
+    const { client, nativeConnection: connection } = env;
     const border = await Worker.create({
       connection,
       taskQueue: zoneQueue(zone),
@@ -90,7 +106,7 @@ suite('the watch of a zone', () => {
       workflowId,
       60,
       async () => {
-        const { events } = await frame.env.client.workflow.getHandle(workflowId).fetchHistory();
+        const { events } = await env.client.workflow.getHandle(workflowId).fetchHistory();
         const { input } = events?.[0]?.workflowExecutionStartedEventAttributes ?? {};
         return JSON.parse(
           Buffer.from(input?.payloads?.[0]?.data ?? []).toString(),
@@ -141,6 +157,6 @@ suite('the watch of a zone', () => {
   test('has the zone compared with its manifest once a day', async (t) => {
     await watch(t, 'zone05', { comparedAt: Date.now() - DAY - HOUR });
     assert.equal((await inputOf('drift-zone05')).actor, 'watch:zone05');
-    await assert.rejects(frame.env.client.workflow.getHandle('drift-zone01').describe(), /not found/);
+    await assert.rejects(env.client.workflow.getHandle('drift-zone01').describe(), /not found/);
   });
 });

@@ -91,7 +91,7 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
     assert.equal(await isOpen(), true);
     await zone.update({ 'border.publicPorts': [80, 443] });
     assert.equal(await isOpen(), false);
-    assert.match(await drift(), /in 1 of \d+ parts:\n~ network\/security-group-rules-border.*\n.*tcp 23-23/);
+    assert.match(await drift(), /in 1 of \d+ parts\n~ network\/security-group-rules-border.*\n.*tcp 23-23/);
     await withAws(context, ({ ec2 }) => ec2.send(new RevokeSecurityGroupIngressCommand(rule)));
   });
 
