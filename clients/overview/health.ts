@@ -17,9 +17,11 @@ export function diagnose(
   cluster: ClusterState | undefined,
   services: readonly ZoneService[],
 ): Diagnosed {
+  // That the router of a machine which is off is silent says nothing more.
+  const off = machines.filter(isOff).map(({ instanceId }) => `"${instanceId}"`);
   const problems = [
     ...machines.flatMap((machine) => machineProblem(machine, cluster) ?? []),
-    ...(cluster?.problems ?? []),
+    ...(cluster?.problems ?? []).filter((problem) => !off.some((id) => problem.includes(id))),
     ...services.flatMap(({ service, count, ready }) =>
       ready === null || ready >= count ? [] : `${service}: ${ready} of ${count} instances are ready`,
     ),
@@ -28,11 +30,13 @@ export function diagnose(
   return { health: problems.length > 0 ? 'unhealthy' : isSeen ? 'healthy' : 'unknown', problems };
 }
 
+const isOff = ({ state }: Pick<MachineView, 'state'>): boolean => state !== 'running' && state !== 'unknown';
+
 function machineProblem(
   { machine, role, state, kubernetes }: MachineView,
   cluster: ClusterState | undefined,
 ): string | undefined {
-  if (state !== 'running' && state !== 'unknown') return `${machine} is ${state}`;
+  if (isOff({ state })) return `${machine} is ${state}`;
   if (role !== 'worker' || cluster?.nodes === undefined) return undefined;
   if (kubernetes === null) return `${machine} is no node of the cluster`;
   return kubernetes.unready === undefined ? undefined : `${machine} is not ready: ${kubernetes.unready}`;

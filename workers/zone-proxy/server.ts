@@ -31,6 +31,8 @@ export interface ZoneProxy {
 const SERVICE = '/temporal.api.workflowservice.v1.WorkflowService/';
 /** What Temporal may know of a client; the rest of what borders say of themselves ends here. */
 const PASSED_ON = ['client-name', 'client-version', 'supported-server-versions', 'supported-features'];
+/** A border that loses its power closes nothing: its polls would take tasks from the other borders for a minute more. */
+const KEEPALIVE = { 'grpc.keepalive_time_ms': 5_000, 'grpc.keepalive_timeout_ms': 15_000 };
 const asItIs = (bytes: Buffer): Buffer => bytes;
 
 /**
@@ -40,7 +42,7 @@ const asItIs = (bytes: Buffer): Buffer => bytes;
 export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProxy> {
   const door = new Door(options.identity);
   const secret = createHash('sha256').update('task tokens\n').update(options.identity.privateKey).digest();
-  const server = new Server();
+  const server = new Server(KEEPALIVE);
   const about = { requestStream: false, responseStream: false, requestSerialize: asItIs } as const;
   const names = Object.keys(CALLS);
   server.addService(
