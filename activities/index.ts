@@ -29,6 +29,7 @@ import { instanceEffect } from './effects/instance.ts';
 import { internetGatewayEffect } from './effects/internet-gateway.ts';
 import { machineCertificatesEffect } from './effects/machine-certificates.ts';
 import { natGatewayEffect } from './effects/nat-gateway.ts';
+import { networkAclEffect } from './effects/network-acl.ts';
 import { networkInterfaceEffect } from './effects/network-interface.ts';
 import { roleEffect, type RoleSettings } from './effects/role.ts';
 import { routeTableEffect } from './effects/route-table.ts';
@@ -50,6 +51,7 @@ export const createAwsEffects = (clients: Clients, settings: StoreSettings & Rol
   vpc: vpcEffect(clients),
   'internet-gateway': internetGatewayEffect(clients),
   subnet: subnetEffect(clients),
+  'network-acl': networkAclEffect(clients),
   'elastic-ip': elasticIpEffect(clients),
   'elastic-ip-association': elasticIpAssociationEffect(clients),
   'nat-gateway': natGatewayEffect(clients),

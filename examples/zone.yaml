@@ -22,6 +22,7 @@ kubernetes:
 
 network:
   nat: single # or: per-availability-zone
+  # acl: { ingress: [{ action: deny, cidr: 192.0.2.0/24 }] } # of the public subnets; what no entry matches may pass
 
 border:
   instanceType: t3.small
@@ -38,6 +39,7 @@ workers:
     count: 2
     labels:
       example.com/pool: general
+  # - { instanceType: r6i.large, count: 1, pods: false } # named and watched, and given no pods
 
 # selfReplace: {} # machines that are off or silent are replaced without asking: docs/watch.md
 

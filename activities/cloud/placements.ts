@@ -1,7 +1,7 @@
 /** On which nodes services may run: labels that the affinity of their pods asks for. */
 import type { V1Node } from '@kubernetes/client-node';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { groupsIn, placedLabel, servicesIn } from '../../domain/zone/node-labels.ts';
+import { groupsIn, NO_PODS, placedLabel, servicesIn } from '../../domain/zone/node-labels.ts';
 import { placeWithout, type WorkerNode } from '../../domain/services/placement.ts';
 import type { Placement } from '../../domain/resources/service-placement.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
@@ -94,7 +94,8 @@ export async function successorsOf({ core }: Cluster, leaving: V1Node): Promise<
 }
 
 const takesWork = ({ spec }: V1Node): boolean =>
-  spec?.unschedulable !== true && spec?.taints?.some(({ key }) => key === JOINING_TAINT) !== true;
+  spec?.unschedulable !== true &&
+  spec?.taints?.some(({ key }) => key === JOINING_TAINT || key === NO_PODS) !== true;
 
 /** Lets services run on the nodes that step in, or lets them no longer. */
 export async function labelSuccessors(

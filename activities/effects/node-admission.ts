@@ -6,6 +6,7 @@ import { tellWorkers } from '../cloud/worker-ports.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes.ts';
 import { foundNode, instanceOf, patchNode, readNode, uidOf, unreadiness } from '../cloud/nodes.ts';
 import type { Effect, EffectSettings } from '../frame/effect-types.ts';
+import { carriesPods, NO_PODS } from '../../domain/zone/node-labels.ts';
 
 type Plan = PlanOf<'node-admission'>;
 
@@ -31,7 +32,8 @@ export function nodeAdmissionEffect(
       const because = unreadiness(node);
       if (because !== undefined)
         throw new NotYet(`waiting for node "${plan.node}" to be ready: ${because}`, pollMs);
-      await patchNode(access, node, { labels: plan.labels, taints: othersOf(node) }, signal);
+      const own = carriesPods(plan.labels) ? [] : [{ key: NO_PODS, effect: 'NoSchedule' }];
+      await patchNode(access, node, { labels: plan.labels, taints: [...othersOf(node), ...own] }, signal);
       return { id: uidOf(node) };
     },
 
@@ -54,7 +56,7 @@ export function nodeAdmissionEffect(
 }
 
 const othersOf = (node: V1Node): V1Taint[] =>
-  (node.spec?.taints ?? []).filter(({ key }) => key !== JOINING_TAINT);
+  (node.spec?.taints ?? []).filter(({ key }) => key !== JOINING_TAINT && key !== NO_PODS);
 
 const isAdmitted = (plan: Plan, node: V1Node): boolean =>
   !node.spec?.taints?.some(({ key }) => key === JOINING_TAINT) &&

@@ -8,7 +8,7 @@ const INPUT = {
   ...{ VpcId: id('vpc'), SubnetId: id('subnet'), RouteTableId: id('rtb'), GatewayId: id('igw') },
   ...{ InternetGatewayId: id('igw'), GroupId: id('sg'), InstanceId: id('i'), ImageId: id('ami') },
   ...{ AllocationId: id('eipalloc'), Resources: [id('vpc')], Tags: [{ Key: 'Name', Value: 'doctor' }] },
-  ...{ VpcEndpointIds: [id('vpce')], ServiceName: 'com.amazonaws.us-east-1.s3' },
+  ...{ NetworkAclId: id('acl'), VpcEndpointIds: [id('vpce')], ServiceName: 'com.amazonaws.us-east-1.s3' },
   ...{ CidrBlock: '172.16.0.0/24', DestinationCidrBlock: '0.0.0.0/0' },
   ...{ Name: 'doctor', GroupName: 'doctor', Description: 'doctor', MinCount: 1, MaxCount: 1 },
 };

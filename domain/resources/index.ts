@@ -21,6 +21,7 @@ import { instanceProfile } from './instance-profile.ts';
 import { internetGateway } from './internet-gateway.ts';
 import { machineCertificates } from './machine-certificates.ts';
 import { natGateway } from './nat-gateway.ts';
+import { networkAcl } from './network-acl.ts';
 import { networkInterface } from './network-interface.ts';
 import { node } from './node.ts';
 import { nodeAdmission } from './node-admission.ts';
@@ -50,6 +51,7 @@ export const resources = {
   vpc: vpc,
   'internet-gateway': internetGateway,
   subnet: subnet,
+  'network-acl': networkAcl,
   'elastic-ip': elasticIp,
   'elastic-ip-association': elasticIpAssociation,
   'nat-gateway': natGateway,

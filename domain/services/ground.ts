@@ -3,7 +3,7 @@ import type { PlanOf } from '../resources/index.ts';
 import { authorityStep } from '../zone/access-steps.ts';
 import type { ManifestEntry, ZoneManifest } from '../zone/manifest.ts';
 import type { ImageRules } from '../zone/image-rules.ts';
-import { groupsIn } from '../zone/node-labels.ts';
+import { carriesPods, groupsIn } from '../zone/node-labels.ts';
 import { placeWithout, type WorkerNode } from './placement.ts';
 import { emptyRecord, type RecordedService, type ServicesRecord } from './record.ts';
 import { isSame } from './same.ts';
@@ -68,6 +68,7 @@ export const movedServices = ({ workers, recorded }: ServicesGround): ServicesGr
 function workerOf({ kind, step, plan, ref }: ManifestEntry): WorkerNode[] {
   if (kind !== 'node-admission' || ref === undefined) return [];
   const { instanceId, labels } = plan as PlanOf<'node-admission'>;
+  if (!carriesPods(labels)) return [];
   const availabilityZone = labels['topology.kubernetes.io/zone'] ?? '';
   return [{ machine: step.split('/')[1] ?? '', instanceId, availabilityZone, groups: groupsIn(labels) }];
 }

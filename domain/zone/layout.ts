@@ -1,7 +1,7 @@
 import type { MachineRole } from '../pki/facts.ts';
 import type { Volume } from '../volume.ts';
 import { nodePodCidr, slotAddress, zoneAddresses, type SubnetName, type ZoneAddresses } from './addresses.ts';
-import { groupLabels } from './node-labels.ts';
+import { groupLabels, NO_PODS } from './node-labels.ts';
 import type { ZoneFacts } from './facts.ts';
 import { zoneDomain, zoneName, type ZoneSpec } from './spec.ts';
 
@@ -84,7 +84,8 @@ export const addressesOf = (spec: ZoneSpec): ZoneAddresses =>
  * @throws {RangeError} when there is no such slot or pool
  */
 export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, pool = 0): MachinePlan {
-  const { instanceType, rootVolume, labels, groups } = {
+  const { instanceType, rootVolume, labels, groups, pods } = {
+    pods: true,
     labels: {},
     groups: [],
     ...sizeOf(spec, role, pool),
@@ -103,7 +104,8 @@ export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, po
   }
   if (role !== 'worker') return machine;
   const podCidr = nodePodCidr(spec.kubernetes.podCidr, slot);
-  return { ...machine, podCidr, labels: nodeLabels(spec, machine, { ...labels, ...groupLabels(groups) }) };
+  const ofPool = { ...labels, ...groupLabels(groups), ...(pods === false ? { [NO_PODS]: 'true' } : {}) };
+  return { ...machine, podCidr, labels: nodeLabels(spec, machine, ofPool) };
 }
 
 function sizeOf(spec: ZoneSpec, role: MachineRole, pool: number) {

@@ -25,10 +25,14 @@ export const director = z.strictObject({
   spot: notYet('spot instances are'),
 });
 
-export const pool = z.strictObject({
+const pool = z.strictObject({
   instanceType,
   rootVolume: rootVolume.optional(),
   count: wholeNumber(1, slotsOf('worker')),
+  pods: z.boolean().optional().meta({
+    description:
+      'false: machines that are named, watched and replaced, and are given no services and no pods: for databases.',
+  }),
   labels,
   groups: z
     .array(groupName.refine((name) => name !== 'all', { error: 'another name: "all" is every worker' }))
@@ -37,6 +41,13 @@ export const pool = z.strictObject({
     .meta({ description: 'Groups that these workers are in: what "scheduling_group" of services names.' }),
   spot: notYet('spot instances are'),
 });
+
+export const workers = z
+  .array(pool, { error: 'a list of pools of workers' })
+  .min(1, { error: 'at least one pool' })
+  .refine((pools) => pools.length === 0 || pools.some(({ pods }) => pods !== false), {
+    error: 'at least one pool that carries pods',
+  });
 
 export const selfReplace = z
   .strictObject({

@@ -1,4 +1,5 @@
 import { output, type PlannedStep, type StepName } from '../plan.ts';
+import { aclEntries } from './acl.ts';
 import { LETTERS } from './addresses.ts';
 import { machinesOf, type ZoneLayout } from './layout.ts';
 
@@ -42,6 +43,7 @@ export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
     plan: { vpcId: output(VPC), cidr, availabilityZone },
   })),
   ...borderAddressSteps(layout),
+  ...aclSteps(layout),
   ...natSteps(layout),
   ...routeTableSteps(layout),
   {
@@ -66,6 +68,22 @@ export const borderAddressSteps = (layout: ZoneLayout): PlannedStep[] =>
     summary: `allocating the Elastic IP of ${name}`,
     plan: {},
   }));
+
+function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
+  const { acl } = spec.network;
+  if (acl === undefined) return [];
+  const own = [addresses.vpcCidr, addresses.podCidr];
+  const subnetIds = LETTERS.map((letter) => output(subnetStep(`public-${letter}`)));
+  const plan = {
+    vpcId: output(VPC),
+    subnetIds,
+    ingress: aclEntries(acl.ingress, own),
+    egress: aclEntries(acl.egress, own),
+  };
+  return [
+    { step: 'network/acl', kind: 'network-acl', name: domain, summary: 'creating the network ACL', plan },
+  ];
+}
 
 /** Letters of the availability zones with a NAT gateway. */
 const natLetters = ({ spec }: ZoneLayout): readonly Letter[] =>

@@ -20,3 +20,7 @@ export const groupsIn = (labels: Labels): string[] => namesBelow(GROUP, labels);
 /** Nodes that a service is placed on bear it; its value is the group that they were chosen from. */
 export const placedLabel = (service: string): string => `${SERVICE}${service}`;
 export const servicesIn = (labels: Labels): string[] => namesBelow(SERVICE, labels);
+
+/** Label and taint of a node of a pool with `pods: false`. Only what tolerates everything runs there, such as its server of names. */
+export const NO_PODS = 'zonewright.dev/no-pods';
+export const carriesPods = (labels: Labels = {}): boolean => !(NO_PODS in labels);

@@ -5,7 +5,7 @@ import { machineNamed } from './machine-names.ts';
 import { placeMachine } from './layout.ts';
 import { instanceStep } from './machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest } from './manifest.ts';
-import { groupLabels } from './node-labels.ts';
+import { carriesPods, groupLabels } from './node-labels.ts';
 import { labelsOf } from './replace.ts';
 
 /** Workers that no pool has room for, or that are not as theirs says, and the pools that lack a worker. */
@@ -59,7 +59,8 @@ export function isAsPlaced(next: ZoneManifest, machine: string, pool = 0): boole
   const is = planOfInstance(next, machine);
   if (is === undefined || instanceOf(next, machine) === undefined) return false;
   const { role = 'worker', slot = 0 } = machineNamed(machine) ?? {};
-  const { instanceType, rootVolume } = placeMachine(spec, role, slot, pool);
+  const { instanceType, rootVolume, labels } = placeMachine(spec, role, slot, pool);
+  if (carriesPods(labels) !== carriesPods(labelsOf(machine, next.made))) return false;
   const wanted = { instanceType, imageId, volume: rootVolume };
   return (
     canonicalJson(wanted) ===

@@ -6,6 +6,7 @@ import { planJoin, type JoinPlan } from './join.ts';
 import { machineNamed, ofMachine } from './machine-names.ts';
 import { admissionStep, instanceStep, type UserDataOf } from './machine-steps.ts';
 import { aboutZone, partsOf, type ManifestEntry, type ZoneManifest } from './manifest.ts';
+import { carriesPods } from './node-labels.ts';
 import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
 import { hasSlot, planInSlot, type InSlotPlan } from './replace-in-slot.ts';
 
@@ -69,13 +70,16 @@ const planAt = (parts: readonly ManifestEntry[], wanted: string): unknown =>
 export const labelsOf = (machine: string, parts: readonly ManifestEntry[]) =>
   (planAt(parts, admissionStep(machine)) as PlanOf<'node-admission'> | undefined)?.labels;
 
-/** The only pool with machines of its type; nothing where that does not tell. */
+/** The only pool with machines of its type and use; nothing where that does not tell. */
 function poolOf(
   { spec: { workers } }: ZoneManifest,
   machine: string,
   parts: readonly ManifestEntry[],
 ): number | undefined {
   const { instanceType } = (planAt(parts, instanceStep(machine)) ?? {}) as Partial<PlanOf<'instance'>>;
-  const pools = workers.flatMap((pool, at) => (pool.instanceType === instanceType ? [at] : []));
+  const hasPods = carriesPods(labelsOf(machine, parts));
+  const pools = workers.flatMap(({ pods = true, ...pool }, at) =>
+    pool.instanceType === instanceType && pods === hasPods ? [at] : [],
+  );
   return pools.length === 1 ? pools[0] : undefined;
 }

@@ -4,11 +4,12 @@ import { imageRules } from './image-rules.ts';
 import { EVEN_IF_WRONG, wrongKeys } from '../parse.ts';
 import { REGION } from '../partitions.ts';
 import { AVAILABILITY_ZONES, ENVIRONMENTS, ZONES } from './addresses.ts';
+import { aclSchema } from './acl.ts';
 import { alertsSchema } from './alerts.ts';
 import { disagreements } from './agreement.ts';
 import { domainName, labels, monitoring, notYet, privateRange, router, text, wholeNumber } from './fields.ts';
 import { resourcesSchema } from './initial-resources.ts';
-import { border, director, pool, selfReplace } from './machine-fields.ts';
+import { border, director, selfReplace, workers } from './machine-fields.ts';
 import { signInSchema } from './sign-in.ts';
 import { KUBERNETES_VERSIONS } from './versions.ts';
 
@@ -54,6 +55,7 @@ const network = z
       })
       .default('single')
       .meta({ enum: [...NAT] }),
+    acl: aclSchema,
     ipv6: notYet('IPv6 is'),
   })
   .prefault({});
@@ -102,7 +104,7 @@ const fields = z.strictObject({
   network,
   border,
   director,
-  workers: z.array(pool, { error: 'a list of pools of workers' }).min(1, { error: 'at least one pool' }),
+  workers,
   selfReplace,
   dns,
   https: httpsSchema,

@@ -59,6 +59,7 @@ async function listKind(world: World, kind: Kind): Promise<InventoryItem[]> {
 /** What comes and goes with a VPC, a NAT gateway or an instance, and what belongs to others. */
 function isImplicit(world: World, { resourceType }: Kind, item: XmlObject): boolean {
   if (resourceType === 'security-group') return item['groupName'] === 'default';
+  if (resourceType === 'network-acl') return item['default'] === 'true';
   if (resourceType === 'route-table')
     return itemsOf(item, 'associationSet').some((each) => each['main'] === 'true');
   if (resourceType === 'image') return item['imageOwnerId'] !== world.accountId;

@@ -13,6 +13,7 @@ const ALL = Object.keys(SOURCES) as Source[];
 /** What a call can change; of anything else, everything. Reading less makes calls quicker. */
 const CHANGED: ReadonlyArray<readonly [calls: RegExp, changed: readonly Source[]]> = [
   [/SecurityGroup/, ['securityGroupInfo']],
+  [/NetworkAcl/, ['networkAclSet']],
   [/InternetGateway$/, ['internetGatewaySet', 'routeTableSet']],
   [/Route(Table)?(Association)?$/, ['routeTableSet']],
   [/Subnet$/, ['subnetSet', 'routeTableSet']],

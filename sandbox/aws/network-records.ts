@@ -8,7 +8,7 @@ import type {
   SubnetModel,
   VpcModel,
 } from '../network/model.ts';
-import { securityGroupModel } from './security-records.ts';
+import { aclOf, securityGroupModel } from './security-records.ts';
 import { itemsOf, need, textOf } from './xml.ts';
 import type { XmlObject } from './xml.ts';
 
@@ -22,6 +22,7 @@ export const SOURCES = {
   reservationSet: 'DescribeInstances',
   natGatewaySet: 'DescribeNatGateways',
   securityGroupInfo: 'DescribeSecurityGroups',
+  networkAclSet: 'DescribeNetworkAcls',
 } as const;
 
 export type Source = keyof typeof SOURCES;
@@ -52,6 +53,7 @@ export function modelOf(
     reservationSet: instances = [],
     natGatewaySet: nats = [],
     securityGroupInfo: groups = [],
+    networkAclSet: acls = [],
   } = records;
   const hopLimits = new Map<string, number>();
   for (const instance of instances.flatMap((reservation) => itemsOf(reservation, 'instancesSet'))) {
@@ -61,7 +63,9 @@ export function modelOf(
   }
   return {
     vpcs: vpcs.map((vpc) => vpcModel(vpc, gateways)),
-    subnets: subnets.flatMap((subnet) => subnetModel(subnet, tables)),
+    subnets: subnets
+      .flatMap((subnet) => subnetModel(subnet, tables))
+      .map((one) => ({ ...one, ...aclOf(one.id, acls) })),
     routeTables: tables.map((table) => routeTableModel(table)),
     interfaces: interfaces.flatMap((each) => interfaceModel(each, hopLimits, publicIpOf)),
     natGateways: nats.flatMap((nat) => natModel(nat, natOf)),

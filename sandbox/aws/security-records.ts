@@ -1,5 +1,5 @@
-/** Reads the emulator's records of security groups. Pure. */
-import type { SecurityGroupModel, SecurityRuleModel } from '../network/model.ts';
+/** Reads the emulator's records of security groups and network ACLs. Pure. */
+import type { SecurityGroupModel, SecurityRuleModel, SubnetModel } from '../network/model.ts';
 import { itemsOf, need } from './xml.ts';
 import { textOf } from './xml.ts';
 import type { XmlObject } from './xml.ts';
@@ -28,4 +28,22 @@ function ruleModels(permission: XmlObject): SecurityRuleModel[] {
     ...(to === undefined || protocol === '-1' ? {} : { toPort: Number(to) }),
   };
   return peers.map((peer) => ({ protocol, ...ports, peer }));
+}
+
+/** What a subnet has of the network ACL that somebody has given it. */
+export function aclOf(subnetId: string, acls: readonly XmlObject[]): Pick<SubnetModel, 'acl'> {
+  const own = acls.find((acl) => itemsOf(acl, 'associationSet').some((one) => one['subnetId'] === subnetId));
+  if (own === undefined || own['default'] === 'true') return {};
+  const entries = itemsOf(own, 'entrySet').toSorted(
+    (a, b) => Number(a['ruleNumber']) - Number(b['ruleNumber']),
+  );
+  const acl = entries.map((entry) => {
+    const [from, to] = [textOf(entry, 'portRange', 'from'), textOf(entry, 'portRange', 'to')];
+    return {
+      ...{ egress: entry['egress'] === 'true', allows: entry['ruleAction'] === 'allow' },
+      ...{ cidr: need(entry, 'cidrBlock'), protocol: need(entry, 'protocol') },
+      ...(to === undefined ? {} : { ports: `${from ?? 0}-${to}` }),
+    };
+  });
+  return { acl };
 }

@@ -25,6 +25,18 @@ export interface SubnetModel {
   readonly cidr: string;
   /** The route table in force: the associated one, else the VPC's main table. */
   readonly routeTableId: string;
+  /** Entries of its network ACL in their order; absent while it has that of its VPC, which lets all pass. */
+  readonly acl?: readonly AclEntryModel[];
+}
+
+export interface AclEntryModel {
+  readonly egress: boolean;
+  readonly allows: boolean;
+  readonly cidr: string;
+  /** Its number; `-1` means every protocol. */
+  readonly protocol: string;
+  /** `22-22` */
+  readonly ports?: string;
 }
 
 export interface RouteTableModel {

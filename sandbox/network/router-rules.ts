@@ -3,6 +3,7 @@ import { subnetAddress } from './addresses.ts';
 import { RESOLVER_SERVICE_ADDRESS } from './model.ts';
 import type { InterfaceModel, NatGatewayModel, NetworkModel, VpcModel } from './model.ts';
 import { INTERNET_LINK, interfaceLink, linkAddresses, natLink } from './names.ts';
+import { renderNetworkAcls } from './network-acls.ts';
 import { declareChain, declareSet, replaceTable } from './plan.ts';
 import { ADMIT, interfaceVerdicts, renderSecurityGroups } from './security-groups.ts';
 
@@ -26,6 +27,7 @@ export function renderRouterRules(
       renderSecurityGroups(groups, interfaces),
       declareChain('cut-off', 'filter hook prerouting priority raw', [`iifname @${CUT_SET} drop`]),
       ...renderTranslation(vpc, gateways),
+      ...renderNetworkAcls(model.subnets.filter(({ vpcId }) => vpcId === vpc.id)),
       ...renderLocal(interfaces),
       renderForward(vpc, interfaces),
     ].join(''),

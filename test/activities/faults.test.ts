@@ -110,6 +110,12 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
     ec2('internet-gateway', 'CreateInternetGateway', (n) => ({ vpcId: known[`vpc-${n}`] })),
     ec2('elastic-ip', 'AllocateAddress', () => ({})),
     ec2('route-table', 'CreateRouteTable', () => ({ vpcId: vpcId(), subnetIds: [] })),
+    ec2('network-acl', 'CreateNetworkAcl', () => ({
+      vpcId: vpcId(),
+      subnetIds: [],
+      ingress: [],
+      egress: [],
+    })),
     ec2('s3-endpoint', 'CreateVpcEndpoint', () => ({ vpcId: vpcId(), region: REGION, routeTableIds: [] })),
     ec2('route', 'CreateRoute', (n) => ({
       routeTableId: known['routeTableId'],

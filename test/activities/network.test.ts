@@ -20,6 +20,7 @@ import { stepToken } from '../../activities/frame/effect-context.ts';
 import { elasticIpEffect } from '../../activities/effects/elastic-ip.ts';
 import { internetGatewayEffect } from '../../activities/effects/internet-gateway.ts';
 import { natGatewayEffect } from '../../activities/effects/nat-gateway.ts';
+import { networkAclEffect } from '../../activities/effects/network-acl.ts';
 import { routeTableEffect } from '../../activities/effects/route-table.ts';
 import { routeEffect } from '../../activities/effects/route.ts';
 import { s3EndpointEffect } from '../../activities/effects/s3-endpoint.ts';
@@ -306,6 +307,29 @@ suite('effects of the network', () => {
     await gateways.delete(gateway);
     assert.deepEqual(await tables.describe(input), []);
     await routes.delete(route);
+  });
+
+  test('a network ACL that is half made says what it lacks, is finished, and gives its subnet back', async () => {
+    const effect = networkAclEffect(cloud.clients);
+    const acls = effectRunner('network-acl', effect);
+    const deny = { action: 'deny', cidr: '192.0.2.0/24' } as const;
+    const ingress = [
+      { ...deny, protocol: 'tcp' as const, ports: [22, 22] },
+      { ...deny, protocol: 'udp' as const },
+    ];
+    const plan = { vpcId, subnetIds: [subnetId], ingress, egress: [{ ...deny, protocol: 'all' as const }] };
+    const input = { owner: someOwner('acl'), plan };
+    const ref = await effect.create(plan, contextOf(input.owner, 1));
+    assert.equal((await acls.describe(input))[0]?.lacks?.length, 4);
+    assert.deepEqual(await acls.create(input), ref);
+    assert.deepEqual(await acls.describe(input), [{ ref, owned: true, attempt: 1, mismatch: [] }]);
+    await assert.rejects(
+      acls.create({ ...input, plan: { ...plan, egress: [] } }),
+      /100: deny all to 192\.0\.2\.0/,
+    );
+    await acls.delete(input);
+    assert.deepEqual(await acls.describe(input), []);
+    await acls.delete({ ...input, known: ref });
   });
 
   test('an endpoint gives private subnets their way to S3, and takes it away again', async () => {

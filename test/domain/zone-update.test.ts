@@ -9,6 +9,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneSpec } from './zone-fixtures.ts';
 import { ruleChanges } from '../../domain/zone/amend.ts';
+import { groundOf } from '../../domain/services/ground.ts';
 
 const medium = (count: number) => ({ instanceType: 't3.medium', count });
 const large = (count: number) => ({ instanceType: 'm6i.large', count });
@@ -67,10 +68,9 @@ test('who gets a new image stays in its pool, with what people have labelled it 
   );
   const wanted = { spec: zoneSpec({ workers: workers.toReversed() }), imageId: 'ami-0fedcba9876543210' };
   const plan = planUpdate(withMade(manifest, labelled.admission, manifest.updatedAt), wanted, nodeUserData);
-  const groups = plan.moves.slice(-2).map(({ join, remove }) => [
-    remove?.machine,
-    groupsIn(join?.machine.labels ?? {}),
-  ]);
+  const groups = plan.moves
+    .slice(-2)
+    .map(({ join, remove }) => [remove?.machine, groupsIn(join?.machine.labels ?? {})]);
   assert.deepEqual(groups, [
     ['worker-0', ['front']],
     ['worker-1', ['back']],
@@ -152,4 +152,14 @@ test('a change of ports that was ended half way is taken to whatever the next on
   assert.deepEqual(next(81), ['+ in tcp 81', '− in tcp 80']);
   assert.deepEqual(next(80), ['+ in tcp 80', '− in tcp 81']);
   assert.deepEqual(next(82), ['+ in tcp 82', '− in tcp 80', '− in tcp 81']);
+});
+
+test('a machine without pods is given no services, and stands in for none with pods', () => {
+  const manifest = activeZone({ workers: [{ ...medium(1), pods: false }, medium(1)] }).manifest!;
+  assert.deepEqual(
+    groundOf(manifest, undefined).workers.map(({ machine }) => machine),
+    ['worker-1'],
+  );
+  assert.deepEqual(moves([medium(2)], undefined, manifest), ['worker-0>worker-2']);
+  assert.throws(() => moves([{ ...medium(1), pods: false }]), /at least one pool that carries pods/);
 });

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { REFERENCE, referenceText } from '../../docs/operations/generate.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
+import { RELEASE } from '../../domain/release.ts';
 import { SCENARIO_TYPES } from '../operations/harness/scenarios.ts';
 import { DIRECTOR_ROWS, WORKER_ROWS, ZONE_ROWS } from '../operations/harness/zone-rows.ts';
 import { PRESENT, recordedHistories } from '../replay/histories.ts';
@@ -68,3 +69,5 @@ test('every operation that a schedule may start takes the time that the schedule
     [],
   );
 });
+
+test('what operations make is tagged with this release', () => assert.equal(RELEASE, PRESENT));

@@ -11,7 +11,7 @@ import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { CommandError, run } from '../../sandbox/network/commands.ts';
 import { namespacesOf } from '../../sandbox/network/destroy.ts';
 import { ROOT_NAME_SERVER_ADDRESS } from '../../sandbox/network/model.ts';
-import type { Network, NetworkModel } from '../../sandbox/network/model.ts';
+import type { AclEntryModel, Network, NetworkModel } from '../../sandbox/network/model.ts';
 import { namespacePath } from '../../sandbox/network/names.ts';
 import { openNetwork } from '../../sandbox/network/network.ts';
 import { machineConfig, nodeFacts } from '../agents/machine-fixture.ts';
@@ -66,6 +66,27 @@ describe('traffic of a sandbox', { skip: process.getuid?.() !== 0 && 'needs root
     await network.apply(model());
     assert.equal(await refusedFrom(at('a'), 'http://172.16.0.70'), undefined);
     assert.equal(await refusedFrom(at('b'), 'http://172.16.0.71'), undefined);
+  });
+
+  test('a network ACL judges each packet at the edge of its subnet by its first entry that matches', async () => {
+    const open = withIngress(everything('0.0.0.0/0'));
+    const withAcl = (...acl: AclEntryModel[]) =>
+      network.apply({
+        ...open,
+        subnets: open.subnets.map((one) => (one.cidr.startsWith('172.16.0.64/') ? { ...one, acl } : one)),
+      });
+    const all = { egress: false, allows: true, cidr: '0.0.0.0/0', protocol: '-1' };
+    const [out, web] = [
+      { ...all, egress: true },
+      { ...all, allows: false, protocol: '6', ports: '80-80' },
+    ];
+    await withAcl(all, web, out);
+    assert.equal(await fetchFrom(at('a'), 'http://172.16.0.70'), '172.16.0.10');
+    await withAcl(web, all, out);
+    assert.equal(await refusedFrom(at('a'), 'http://172.16.0.70'), undefined);
+    assert.equal(await fetchFrom(at('b'), 'http://172.16.0.71'), '172.16.0.70', 'inside it');
+    await withAcl(all);
+    assert.equal(await refusedFrom(at('a'), 'http://172.16.0.70'), undefined, 'no answer leaves');
   });
 
   // https://docs.aws.amazon.com/vpc/latest/userguide/security-group-rules.html

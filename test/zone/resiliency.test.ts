@@ -3,6 +3,8 @@
  * part the processes that carry out operations are killed once.
  */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Explanation } from '../../domain/explain.ts';
@@ -40,14 +42,39 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
       ({ done, failed }) => done.length === count && Object.keys(failed).length === 0,
     );
 
-  before(() => zone.create({ 'director.etcdVolume': {}, selfReplace: { afterSeconds: 30 } }));
+  const pool = { instanceType: 't3.medium' };
+  const acl = { ingress: [{ action: 'deny', cidr: '0.0.0.0/0', protocol: 'tcp', ports: [22, 22] }] };
+  before(() =>
+    zone.create({ 'network.acl': acl, 'director.etcdVolume': {}, selfReplace: { afterSeconds: 30 } }),
+  );
   after(() => zone.destroy());
 
   test('two directors and two workers join the first', async () => {
-    await killedDuring(`update-${zone.name}`, zone.update({ 'director.count': 3, 'workers.0.count': 3 }));
+    await killedDuring(
+      `update-${zone.name}`,
+      zone.update({
+        'director.count': 3,
+        workers: [
+          { ...pool, count: 2 },
+          { ...pool, count: 1, pods: false },
+        ],
+      }),
+    );
     assert.equal(await running(), ALL);
     await zone.serve(3);
     await zone.heals();
+  });
+
+  test('its network ACL holds, and a machine without pods gets none', async () => {
+    const border = await zone.machine('border-0');
+    const socket = connect({ host: border.publicIp, port: 22 });
+    await assert.rejects(once(socket, 'connect', { signal: AbortSignal.timeout(3_000) }), {
+      name: 'AbortError',
+    });
+    socket.destroy();
+    const { id } = await zone.machine('worker-2');
+    assert.ok(!(await kubectl(border, 'get', 'pods', '-o', 'wide')).includes(id));
+    assert.match(await kubectl(border, 'describe', 'node', `${id}.worker.zone.local`), /no-pods:NoSchedule/);
   });
 
   test('a join that fails leaves nothing', async (t) => {
@@ -58,7 +85,7 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
       },
     ]);
     t.after(() => front().clearFaults());
-    const join = run('node', 'join', zone.name, '--yes', '--on-failure', 'roll-back');
+    const join = run('node', 'join', zone.name, '--pool', '0', '--yes', '--on-failure', 'roll-back');
     assert.match((await killedDuring(`join-${zone.name}-worker-3`, join)).stderr, /everything was undone/);
     assert.equal(await running(), ALL);
     assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
@@ -124,7 +151,10 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
         `remove-${zone.name}-director-0`,
         good('node', 'remove', zone.name, 'director-0', '--yes'),
       );
-      await killedDuring(`join-${zone.name}-worker-2`, good('node', 'join', zone.name, '--yes'));
+      await killedDuring(
+        `join-${zone.name}-worker-2`,
+        good('node', 'join', zone.name, '--pool', '0', '--yes'),
+      );
       await zone.heals();
     }));
 

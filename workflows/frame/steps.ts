@@ -2,6 +2,7 @@ import { isCancellation, scheduleActivity, TemporalFailure } from '@temporalio/w
 import type { EffectInput } from '../../activities/frame/effect-types.ts';
 import { ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import { dependenciesOf, layersOf, resolveOutputs, type PlannedStep, type Refs } from '../../domain/plan.ts';
+import { RELEASE } from '../../domain/release.ts';
 import { resources, type Kind } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { mustBeApproved } from './approval.ts';
@@ -41,8 +42,6 @@ export interface ApplyOptions {
   readonly temporary?: boolean;
   /** Which making this is; raised by a caller that deliberately makes the steps anew. */
   readonly incarnation?: number;
-  /** Version of zonewright that makes it; a tag. */
-  readonly version?: string;
   /** Where it is written what is begun and made, for what outlives the operation. */
   readonly ledger?: Ledger;
   /**
@@ -136,7 +135,7 @@ async function applyStep(
   const plan = resolveOutputs(planned.plan, refs) as EffectInput['plan'];
   let incarnation = options.incarnation ?? 1;
   const inputOf = (): EffectInput => ({
-    owner: ownerOf(operation, planned, incarnation, options.version),
+    owner: ownerOf(operation, planned, incarnation),
     plan,
   });
   const register = () => {
@@ -204,12 +203,7 @@ async function createAndSettle(operation: Operation, undo: UndoEntry, summary: s
   return ref;
 }
 
-function ownerOf(
-  operation: Operation,
-  planned: PlannedStep,
-  incarnation: number,
-  version: string | undefined,
-): Owner {
+function ownerOf(operation: Operation, planned: PlannedStep, incarnation: number): Owner {
   const { environment, zone } = operation.input;
   return {
     environment,
@@ -219,6 +213,6 @@ function ownerOf(
     name: planned.name,
     ...(zone === undefined ? {} : { zone }),
     ...(planned.role === undefined ? {} : { role: planned.role }),
-    ...(version === undefined ? {} : { version }),
+    version: RELEASE,
   };
 }

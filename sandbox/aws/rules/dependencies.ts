@@ -67,16 +67,18 @@ export function dependencies(world: World): Rule {
 }
 
 async function vpcBlocker(world: World, id: string): Promise<string | undefined> {
-  const [subnets, gateways, interfaces, groups, tables, endpoints] = await Promise.all([
+  const [subnets, gateways, interfaces, groups, tables, endpoints, acls] = await Promise.all([
     find(world, 'DescribeSubnets', 'subnetSet', 'vpc-id', id),
     find(world, 'DescribeInternetGateways', 'internetGatewaySet', 'attachment.vpc-id', id),
     find(world, 'DescribeNetworkInterfaces', 'networkInterfaceSet', 'vpc-id', id),
     find(world, 'DescribeSecurityGroups', 'securityGroupInfo', 'vpc-id', id),
     find(world, 'DescribeRouteTables', 'routeTableSet', 'vpc-id', id),
     find(world, 'DescribeVpcEndpoints', 'vpcEndpointSet', 'vpc-id', id),
+    find(world, 'DescribeNetworkAcls', 'networkAclSet', 'vpc-id', id),
   ]);
   const others =
     groups.filter((group) => group['groupName'] !== 'default').length +
+    acls.filter((acl) => acl['default'] !== 'true').length +
     tables.filter((table) => !isMain(table)).length +
     endpoints.filter((endpoint) => endpoint['state'] !== 'deleted').length;
   if (subnets.length + gateways.length + interfaces.length + others === 0) return undefined;

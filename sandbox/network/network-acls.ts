@@ -1,0 +1,25 @@
+/** https://docs.aws.amazon.com/vpc/latest/userguide/vpc-network-acls.html: at the edge of a subnet, for each packet by itself. */
+import { RESOLVER_SERVICE_ADDRESS, type AclEntryModel, type SubnetModel } from './model.ts';
+import { declareChain } from './plan.ts';
+
+/** A chain of its own each way: what one accepts the others, and security groups, still judge. */
+export const renderNetworkAcls = (subnets: readonly SubnetModel[]): string[] =>
+  subnets.flatMap(({ id, cidr, acl }) =>
+    (acl === undefined ? [] : [false, true]).map((egress) => {
+      const [own, other] = egress ? ['saddr', 'daddr'] : ['daddr', 'saddr'];
+      return declareChain(`acl-${id}-${egress ? 'out' : 'in'}`, 'filter hook forward priority -10', [
+        `ip ${own} != ${cidr} accept`,
+        `ip ${other} { ${cidr}, ${RESOLVER_SERVICE_ADDRESS} } accept`,
+        ...(acl ?? [])
+          .filter((entry) => entry.egress === egress)
+          .map((entry) => `ip ${other} ${ruleOf(entry)}`),
+        'drop',
+      ]);
+    }),
+  );
+
+function ruleOf({ cidr, protocol, ports, allows }: AclEntryModel): string {
+  const [first, last] = ports?.split('-') ?? [];
+  const port = ports === undefined ? '' : ` th dport ${first === last ? first : ports}`;
+  return `${cidr}${protocol === '-1' ? '' : ` meta l4proto ${protocol}${port}`} ${allows ? 'accept' : 'drop'}`;
+}
