@@ -35,10 +35,10 @@ export function manifestWriter(
   const name = { bucket: facts.bucket, key: manifestKey(zone) };
   const { change, forget, flush, noted, ...ledger } = openLedger(operation, name);
   let isActive = false;
-  const followFailure = async ({ kept, stuck }: FailedEnd) => {
+  const followFailure = async ({ kept, undone, stuck }: FailedEnd) => {
     await flush();
     // A zone that has become active is no longer this creation's to give up.
-    if (kept || (operation.undos.entries.length === 0 && isActive)) return;
+    if (kept || (isActive && undone.length === 0)) return;
     if (stuck.length === 0) operation.zoneEnds();
     await forget(noted(stuck), stuck.length === 0 ? 'destroyed' : 'destroying');
   };
