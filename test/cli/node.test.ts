@@ -79,7 +79,7 @@ const REFUSED: readonly (readonly [args: readonly string[], code: number, says: 
   ],
   [['join', 'zone05', '--yes'], 3, /Cannot change zone "zone05": it is destroying/],
   [['join', 'zone03', '--role', 'king', '--yes'], 2, /--role: "king" — expected one of worker, director/],
-  [['join', 'zone03', '--role', 'border', '--yes'], 2, /--role: "border" — expected one of worker, director/],
+  [['join', 'zone03', '--role', 'router', '--yes'], 2, /--role: "router" — expected one of worker, director/],
   [['join', 'zone03', '--pool', '7', '--yes'], 2, /pool: 7 — expected one of 0 \(t3.medium\)/],
   [['join', 'zone03', '--pool', 'x', '--yes'], 2, /Expected a whole number/],
   [['join', 'zone03', '--count', '0', '--yes'], 2, /--count: 0 — expected a whole number from 1/],

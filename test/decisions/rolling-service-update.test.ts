@@ -1,3 +1,6 @@
+import { wishHash } from '../../domain/services/change.ts';
+import { rollOptionsSchema } from '../../domain/services/roll.ts';
+import type { ServiceSpec } from '../../domain/services/service.ts';
 import { fails, inTurn, USUAL } from './cloud.ts';
 import { decisions, type Case } from './decisions.ts';
 import { NOBODY_ANSWERS } from './run.ts';
@@ -8,6 +11,11 @@ const world = withServices(activeZone(), servicesOf({ web: 'web:1' }));
 const [spec] = Object.values(servicesOf({ web: 'web:2' }));
 const [same] = Object.values(servicesOf({ web: 'web:1' }));
 const taken = { gone: ['services/web/g1'], left: ['services/web/g2'] };
+
+const queued = (wanted: ServiceSpec) => {
+  const wish = { service: 'web', spec: wanted, options: rollOptionsSchema.parse({}) };
+  return { ...wish, queued: true, approvedPlan: wishHash('zone03', wish) };
+};
 
 const phases = [
   'service.grow',
@@ -21,6 +29,9 @@ const phases = [
 decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: spec! } }, [
   { when: 'all is well', then: 'done', ...taken },
   { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
+  { when: 'it has stood in line, approved for what it wants', input: queued(spec!), then: 'done', ...taken },
+  { when: 'it has stood in line, approved for another', input: { ...queued(same!), spec: spec! }, then: 'Declined', changes: [] },
+  { when: 'it has stood in line, and finds what it wants', input: queued(same!), then: 'done', changes: [] },
   { when: 'this version runs already', input: { spec: same! }, then: 'Conflict', changes: [] },
   {
     ...{ when: 'an autoscaler counts its instances', answers: { 'service.look': { autoscalers: ['web'] } } },
