@@ -26,7 +26,12 @@ decisions({ type: 'CreateZone', world: new World(), input }, [
   { when: 'all is well', then: 'done', left: PARTS },
   {
     ...{ when: 'its watch cannot begin, the zone stays', input: { spec: zoneSpec({ selfReplace: {} }) } },
-    ...{ answers: { 'zone.watched': fails('CloudRefused') }, then: 'CloudRefused', left: PARTS, zone: 'active' },
+    ...{
+      answers: { 'zone.watched': fails('CloudRefused') },
+      then: 'CloudRefused',
+      left: PARTS,
+      zone: 'active',
+    },
   },
   { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {

@@ -30,7 +30,12 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: 
   { when: 'all is well', then: 'done', ...taken },
   { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   { when: 'it has stood in line, approved for what it wants', input: queued(spec!), then: 'done', ...taken },
-  { when: 'it has stood in line, approved for another', input: { ...queued(same!), spec: spec! }, then: 'Declined', changes: [] },
+  {
+    when: 'it has stood in line, approved for another',
+    input: { ...queued(same!), spec: spec! },
+    then: 'Declined',
+    changes: [],
+  },
   { when: 'it has stood in line, and finds what it wants', input: queued(same!), then: 'done', changes: [] },
   { when: 'this version runs already', input: { spec: same! }, then: 'Conflict', changes: [] },
   {

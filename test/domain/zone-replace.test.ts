@@ -49,8 +49,15 @@ test('the only director is replaced by another, a border in its slot', () => {
   assert.deepEqual([join.machine.name, remove.machine], ['director-1', 'director-0']);
   const border = plan(zone(), 'border-0');
   const kinds = ['instance', 'elastic-ip-association', 'machine-certificates', 'discovery-member'];
-  assert.deepEqual(border.join.steps.map(({ kind }) => kind), kinds);
-  assert.deepEqual(border.remove.parts.map(({ kind }) => kind), kinds, 'its address stays');
+  assert.deepEqual(
+    border.join.steps.map(({ kind }) => kind),
+    kinds,
+  );
+  assert.deepEqual(
+    border.remove.parts.map(({ kind }) => kind),
+    kinds,
+    'its address stays',
+  );
   assert.throws(() => plan(zone(), 'worker-0', { instanceId: 'i-0' }), { type: 'Conflict' });
 });
 

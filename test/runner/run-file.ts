@@ -34,7 +34,11 @@ interface Outcome {
  *
  * @param tell hears of each test as it ends, and what it has measured
  */
-export async function runFile(path: string, limitMs: number, tell?: (line: string) => void): Promise<FileResult> {
+export async function runFile(
+  path: string,
+  limitMs: number,
+  tell?: (line: string) => void,
+): Promise<FileResult> {
   const began = performance.now();
   const outcomes: Outcome[] = [];
   let output = '';

@@ -100,7 +100,11 @@ suite('a zone whose Temporal', () => {
     const lives = new Map(['holds.1', 'asks.1', 'works.1'].map((one) => [one, 'at work'] as const));
     const holders = [{ operation: 'holds.1', workflowId: 'holds', firstRunId: '1', type: 'ToyHolder' }];
     const former = formerTimes(cloud.clients, new Client(), bucket);
-    const found = await former.withEnded(lives, { holders, closingMs: 3_600_000 }, AbortSignal.timeout(60_000));
+    const found = await former.withEnded(
+      lives,
+      { holders, closingMs: 3_600_000 },
+      AbortSignal.timeout(60_000),
+    );
     assert.deepEqual([...found.values()], ['at work', 'lost', 'at work']);
   });
 
