@@ -16,7 +16,7 @@ import type { WatchState } from './watch-state.ts';
 
 export const TROUBLE_MS = 5 * MINUTE;
 /** After which each says what it sees, though nothing has changed. That from a border does not beat: so long its death is unseen. */
-export const LOOK_MS = { machines: HOUR, cluster: 5 * MINUTE };
+const LOOK_MS = { machines: HOUR, cluster: 5 * MINUTE };
 
 type Place = Pick<WatchState, 'zone' | 'bucket'>;
 

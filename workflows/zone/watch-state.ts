@@ -1,5 +1,5 @@
 /** What the watch of a zone remembers, and says of itself. */
-import { ApplicationFailure, setCurrentDetails, upsertMemo } from '@temporalio/workflow';
+import { ApplicationFailure, setCurrentDetails, upsertMemo, workflowInfo } from '@temporalio/workflow';
 import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
@@ -45,8 +45,18 @@ export const watchedOf = (
 });
 
 export function say(watched: Watched): void {
-  const { off, failed, because, unhealthy } = watched;
   upsertMemo({ watch: watched });
+  show(watched);
+}
+
+/** Writes the memo only where it changes. A new run has that of the one before, and none of its details. */
+export function sayNews(watched: Watched): void {
+  if (JSON.stringify(workflowInfo().memo?.['watch']) === JSON.stringify(watched)) show(watched);
+  else say(watched);
+}
+
+/** In the Temporal UI. */
+function show({ off, failed, because, unhealthy }: Watched): void {
   const lines = off.map((one) => {
     const why = failed[one.instanceId];
     return `- ${one.machine} is ${stateText(one)}${why === undefined ? '' : `, and was not replaced: ${why}`}`;

@@ -4,7 +4,6 @@ import {
   setWorkflowOptions,
   sleep,
   upsertSearchAttributes,
-  workflowInfo,
 } from '@temporalio/workflow';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import { firstProblem, seesNodes } from '../../domain/zone/health.ts';
@@ -13,7 +12,7 @@ import { knownOf, SILENT, troubled, type MachinesSeen } from '../../domain/zone/
 import { isLong } from '../frame/runs.ts';
 import { lookAtMachines, reasonOrThrow, Sight, TROUBLE_MS } from './watch-looks.ts';
 import { ask, compareWhenDue, replace } from './watch-operations.ts';
-import { parsed, say, watchedOf, type WatchState } from './watch-state.ts';
+import { parsed, say, sayNews, watchedOf, type WatchState } from './watch-state.ts';
 
 /** Events of a run, about five hours of them. */
 const LONGEST = 400;
@@ -66,10 +65,6 @@ async function watch(state: WatchState): Promise<WatchState | undefined> {
     state = await compareWhenDue(state);
   }
   return state;
-}
-
-function sayNews(watched: Watched): void {
-  if (JSON.stringify(workflowInfo().memo?.['watch']) !== JSON.stringify(watched)) say(watched);
 }
 
 /** A run that began before there were witnesses ends as it began, and soon: each of its looks is brief from now on. */
