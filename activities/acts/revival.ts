@@ -1,4 +1,4 @@
-import { DeleteObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import { DeleteObjectCommand } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import { ScheduleAlreadyRunning, WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { scheduleOptions } from '../../domain/schedules.ts';
@@ -9,6 +9,7 @@ import type { Clients } from '../cloud/clients.ts';
 import { readSchedules, readWatch } from '../cloud/kept.ts';
 import { mayChange } from '../cloud/leave.ts';
 import { mustReadManifest } from '../cloud/manifests.ts';
+import { putObject } from '../cloud/objects.ts';
 import { asActivity } from '../frame/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
@@ -52,9 +53,7 @@ export const revivalActs = (
       ).manifest;
       const { afterSeconds, most } = selfReplace;
       const watch = { zone, environment, bucket, createdAt, approvedBy, most, afterMs: afterSeconds * 1_000 };
-      await s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body: JSON.stringify(watch) }), {
-        abortSignal: signal,
-      });
+      await putObject(s3, { bucket, key: Key }, JSON.stringify(watch), undefined, { signal });
       await mayChange('StartWorkflowExecution');
       await temporal.workflow.start(WATCH_TYPE, {
         ...watchOptions(watch),

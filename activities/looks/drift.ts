@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import { batchesOf } from '../../domain/batches.ts';
-import { cut } from '../../domain/cut.ts';
+import { cut, cutLines } from '../../domain/cut.ts';
 import { parse } from '../../domain/parse.ts';
 import { PKI_KINDS, resources, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import type { Difference } from '../../domain/zone/drift.ts';
@@ -65,9 +65,6 @@ async function differenceOf(effect: AnyEffect, part: ManifestEntry): Promise<Dif
     ...(former === undefined ? [] : ['a change of it was ended half way']),
     ...found.mismatch,
     ...(found.lacks ?? []).map((what) => `it lacks ${what}`),
-  ].map((line) => cut(line, MOST.characters));
-  const more = how.length > MOST.lines ? [`and ${how.length - MOST.lines} more`] : [];
-  return how.length === 0
-    ? []
-    : [{ ...named, change: 'changed', how: [...how.slice(0, MOST.lines), ...more] }];
+  ];
+  return how.length === 0 ? [] : [{ ...named, change: 'changed', how: cutLines(how, MOST) }];
 }

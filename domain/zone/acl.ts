@@ -15,7 +15,8 @@ const entry = z
       .optional(),
   })
   .refine(({ protocol, ports }) => protocol !== 'all' || ports === undefined, {
-    ...{ error: '"tcp" or "udp", which have ports', path: ['protocol'] },
+    error: '"tcp" or "udp", which have ports',
+    path: ['protocol'],
   });
 
 /** An account may have 20 each way, and three are the zone's own. */

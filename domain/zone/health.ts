@@ -1,17 +1,8 @@
 /** The health of a zone in the order in which its parts need each other: the first that is wrong is where to look. */
-import { cut } from '../cut.ts';
+import { cutLines } from '../cut.ts';
 
-export const LAYERS = [
-  'etcd',
-  'API server',
-  'controllers',
-  'kubelets',
-  'proxies',
-  'network',
-  'DNS',
-  'routers',
-] as const;
-export type Layer = (typeof LAYERS)[number];
+export type Layer =
+  'etcd' | 'API server' | 'controllers' | 'kubelets' | 'proxies' | 'network' | 'DNS' | 'routers';
 
 export interface LayerHealth {
   readonly layer: Layer;
@@ -39,15 +30,13 @@ export interface ClusterHealth {
 }
 
 /** Of a layer, so that a zone of any size fits into a history. */
-const MOST = { problems: 5, characters: 200 };
+const MOST = { lines: 5, characters: 200 };
 
 /** @param problems absent where it could not be asked */
 export function layerOf(layer: Layer, problems: readonly string[] | undefined): LayerHealth {
   if (problems === undefined) return { layer, state: 'unknown', problems: [] };
-  const more = problems.length - MOST.problems;
-  const named = problems.slice(0, MOST.problems).map((problem) => cut(problem, MOST.characters));
   const state = problems.length === 0 ? 'healthy' : 'unhealthy';
-  return { layer, state, problems: more > 0 ? [...named, `and ${more} more`] : named };
+  return { layer, state, problems: cutLines(problems, MOST) };
 }
 
 /** Equal for two looks between which nothing has changed but words. */
