@@ -7,7 +7,7 @@ import {
 } from '@temporalio/workflow';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import { firstProblem, seesNodes } from '../../domain/zone/health.ts';
-import { judge, stillOff, type Judgement, type Watched } from '../../domain/zone/watch.ts';
+import { judge, stillOff, type Judgement } from '../../domain/zone/watch.ts';
 import { knownOf, SILENT, troubled, type MachinesSeen } from '../../domain/zone/witnesses.ts';
 import { isLong } from '../frame/runs.ts';
 import { lookAtMachines, reasonOrThrow, Sight, TROUBLE_MS } from './watch-looks.ts';
