@@ -44,6 +44,8 @@ const join = (role: JoiningRole, machine: string): ZoneStep => ({
 
 const remove = (machine: string): ZoneStep => ({
   type: 'NodeRemove',
+  // A node that carries nothing is drained in no time, and then there is no way back.
+  abortBy: 40,
   prepare: async (lab, zone, run) => {
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
