@@ -33,7 +33,9 @@ export const serviceActs = (access: ServicesAccess) => {
         const replicas = leftOf(set, { first }) + count;
         if (set.replicas < replicas) await changeSet(cluster(), set.name, { replicas });
         const { cancellationSignal } = Context.current();
-        await keepLooking(access, () => mustBeWell(cluster(), instances, health, cancellationSignal));
+        await keepLooking(access, (isLast) =>
+          mustBeWell(cluster(), instances, health, cancellationSignal, isLast),
+        );
       },
     ),
 

@@ -7,6 +7,7 @@ import type { HealthCheck } from '../../domain/services/shape.ts';
 import { whyPodIsDown } from '../cloud/pod-reasons.ts';
 import { askInstance } from './ask-instance.ts';
 import { listPods, type Cluster, type Pod } from './sets.ts';
+import { whyNotUp } from '../../domain/reasons/pod.ts';
 
 const DELAY_MS = 1_000;
 /** A container that ended this often will not run by itself. */
@@ -22,6 +23,7 @@ export interface Instances extends Pick<Generation, 'generation' | 'first' | 'co
  * Returns once instances run, pass their own probes and answer when they are asked at their own addresses: what probes
  * say is not enough.
  *
+ * @param explains with the events of one that does not run, for which an API server reads all events of the namespace
  * @throws {ZonewrightError} `GateFailed` for what cannot come true
  */
 export async function mustBeWell(
@@ -29,8 +31,9 @@ export async function mustBeWell(
   instances: Instances,
   health: HealthCheck,
   signal: AbortSignal,
+  explains = true,
 ): Promise<void> {
-  const pods = await mustRun(cluster, instances);
+  const pods = await mustRun(cluster, instances, explains);
   const answers = await Promise.all(pods.map((pod) => askInstance(pod.ip, health, signal)));
   const bad = answers.flatMap((answer, at) =>
     answer === undefined ? [] : [`${instances.service}@${pods[at]?.number}: ${answer}`],
@@ -39,7 +42,7 @@ export async function mustBeWell(
     throw new NotYet(`waiting for instances to be healthy: ${bad.slice(0, 5).join('; ')}`, DELAY_MS);
 }
 
-async function mustRun(cluster: Cluster, instances: Instances): Promise<readonly Pod[]> {
+async function mustRun(cluster: Cluster, instances: Instances, explains: boolean): Promise<readonly Pod[]> {
   const { service, generation } = instances;
   const pods = (await listPods(cluster, service, generation)).filter(({ isLeaving }) => !isLeaving);
   const wanted = numbersOf(instances);
@@ -48,7 +51,8 @@ async function mustRun(cluster: Cluster, instances: Instances): Promise<readonly
   const missing = wanted.length - here.filter(({ isUp }) => isUp).length;
   if (missing === 0) return here;
   const [first] = here.filter(({ isUp }) => !isUp);
-  const because = first ? `${service}@${first.number}: ${await whyDown(cluster, first)}` : 'not made yet';
+  const why = first && (explains ? await whyDown(cluster, first) : whyNotUp(first.status, []));
+  const because = first ? `${service}@${first.number}: ${why}` : 'not made yet';
   throw new NotYet(`waiting for ${missing} of ${wanted.length} instances to run: ${because}`, DELAY_MS);
 }
 

@@ -16,10 +16,10 @@ const LAST_MS = 900;
  * Looks whether something is so until it is: whenever something of services changes, and ever more seldom while nothing
  * does, since not everything is heard of. An attempt of its own for each look takes longer than what is waited for.
  *
- * @param look throws `NotYet` until it is so, with the longest pause before the next
+ * @param look throws `NotYet` until it is so, with the longest pause before the next; only the words of the last are read
  * @throws {NotYet} the last of these, when the attempt has had its time
  */
-export const keepLooking = <T>(access: ServicesAccess, look: () => Promise<T>): Promise<T> =>
+export const keepLooking = <T>(access: ServicesAccess, look: (isLast: boolean) => Promise<T>): Promise<T> =>
   listening(access, async (changes) => {
     const { cancellationSignal: signal, info } = Context.current();
     const end = Date.now() + (access.attemptMs ?? ATTEMPT_MS);
@@ -27,12 +27,13 @@ export const keepLooking = <T>(access: ServicesAccess, look: () => Promise<T>): 
     for (let quiet = PAUSE_MS; ; quiet *= 2) {
       const { count } = changes;
       const began = Date.now();
+      const isLast = began >= Math.min(end, last);
       let longest: number;
       try {
-        return await look();
+        return await look(isLast);
       } catch (error) {
-        if (!(error instanceof NotYet) || Date.now() >= last) throw error;
-        if (Date.now() >= end) throw new NotYet(error.message, PAUSE_MS, error.details);
+        if (!(error instanceof NotYet) || Date.now() >= last + (isLast ? 0 : LAST_MS / 2)) throw error;
+        if (isLast) throw new NotYet(error.message, PAUSE_MS, error.details);
         longest = error.nextDelayMs;
       }
       const within = (ms: number) => Math.max(0, Math.min(ms, longest, Math.min(end, last) - Date.now()));
