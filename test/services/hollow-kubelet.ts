@@ -2,10 +2,9 @@
 import type { V1Pod } from '@kubernetes/client-node';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { orNoObject } from '../../activities/cloud/kubernetes-errors.ts';
-import { connectKubernetes, watchList, type KubernetesAccess } from '../../activities/cloud/kubernetes.ts';
-import { Bell, makeRounds } from '../../agents/discovery/rounds.ts';
+import { connectKubernetes, type KubernetesAccess } from '../../activities/cloud/kubernetes.ts';
+import { repeated } from '../../activities/services/changes.ts';
 import type { KubernetesApi } from '../../agents/host/kubernetes.ts';
 
 /** From when a pod is bound to its node until its containers are ready. */
@@ -21,19 +20,17 @@ export interface HollowNode {
   readonly signal: AbortSignal;
 }
 
+/** It goes by what a watch tells, as kubelets do: a list for each change would cost more than all that is measured. */
 export async function runHollowKubelet(options: HollowNode): Promise<void> {
-  const { node, access, signal } = options;
+  const { node, api, signal } = options;
   const kubelet = new HollowKubelet(options);
-  const bell = new Bell();
-  const path = `/api/v1/pods?fieldSelector=spec.nodeName=${node}`;
-  const watching = (async () => {
-    while (!signal.aborted) {
-      await watchList(access, path, signal, bell.ring).catch(() => undefined);
-      await sleep(100, undefined, { signal }).catch(() => undefined);
+  const report = (error: unknown) => signal.aborted || console.error(`${node}: ${String(error)}`);
+  await repeated(signal, async () => {
+    for await (const event of api.watch(`/api/v1/pods?watch=1&fieldSelector=spec.nodeName=${node}`, signal)) {
+      const { type, object } = event as { type: string; object: V1Pod };
+      if (type === 'ADDED' || type === 'MODIFIED') kubelet.keep(object).catch(report);
     }
-  })();
-  const rounds = makeRounds({ bell, signal, everyMs: 1_000 }, () => kubelet.round());
-  await Promise.allSettled([watching, rounds]);
+  });
   kubelet.stop();
 }
 
@@ -50,24 +47,17 @@ class HollowKubelet {
     this.#options = options;
   }
 
-  async round(): Promise<undefined> {
-    const { core } = connectKubernetes(this.#options.access, this.#options.signal);
-    const { items } = await core.listPodForAllNamespaces({
-      fieldSelector: `spec.nodeName=${this.#options.node}`,
-    });
-    await Promise.all(items.map((pod) => this.#keep(pod)));
-  }
-
   stop(): void {
     for (const server of this.#instances.values()) end(server);
   }
 
-  async #keep(pod: V1Pod): Promise<void> {
-    const { uid = '', deletionTimestamp } = pod.metadata ?? {};
+  async keep(pod: V1Pod): Promise<void> {
+    const { uid = '', deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata ?? {};
     const server = this.#instances.get(uid);
     if (deletionTimestamp !== undefined) {
       if (server) end(server);
       this.#instances.delete(uid);
+      if (deletionGracePeriodSeconds === 0) return;
       const { core } = connectKubernetes(this.#options.access, this.#options.signal);
       const name = pod.metadata?.name ?? '';
       const body = { gracePeriodSeconds: 0, preconditions: { uid } };
