@@ -24,6 +24,12 @@ function answered({ decisions }: Account, question: string): string {
 /** Headline of an operation that was aborted. */
 export const ABORTED = 'aborted: undoing what was done';
 
+/** For who has started it, and may be another: ` (bob: superseded by …)`; nothing where no reason was given. */
+export function whyAborted({ decisions }: Account): string {
+  const decision = decisions.findLast(({ question }) => question === 'abort');
+  return decision?.reason ? ` (${personName(decision)}: ${decision.reason})` : '';
+}
+
 /** Answers `explain` and `progress`, and takes pause, resume, abort and decide. What makes no sense now is refused. */
 export function installControls(account: Account, abort: () => void): void {
   let aborting = false;

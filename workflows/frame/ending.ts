@@ -2,7 +2,7 @@ import { ApplicationFailure, TemporalFailure, isCancellation, log } from '@tempo
 import type { SweepScope } from '../../activities/cloud/found.ts';
 import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import { reasonOf, remarked } from '../../domain/reasons/failure.ts';
-import { ABORTED } from './controls.ts';
+import { ABORTED, whyAborted } from './controls.ts';
 import { KEEP, failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
 import { takeBackParts } from './parts.ts';
@@ -86,7 +86,7 @@ export async function fail(operation: Operation, error: TemporalFailure): Promis
     return ApplicationFailure.create({
       type: 'Aborted',
       nonRetryable: true,
-      message: `Aborted; ${whatBecame(operation, kept)}`,
+      message: `Aborted; ${whatBecame(operation, kept)}${whyAborted(operation.account)}`,
       cause: error,
     });
   }
