@@ -10,6 +10,7 @@ import { type Located, locateTool, obtainTool } from './engine.ts';
 import { etcd, etcdctl, etcdutl } from './etcd.ts';
 import { exampleImages } from './example-images.ts';
 import { go } from './go.ts';
+import { helm } from './helm.ts';
 import { java } from './java.ts';
 import { kernelRoot } from './kernel-root.ts';
 import {
@@ -92,6 +93,7 @@ export const TOOLS = {
   vlagent,
   'example-images': exampleImages,
   skopeo,
+  helm,
   'argo-rollouts': argoRollouts,
 } as const satisfies Record<string, Tool>;
 

@@ -61,7 +61,7 @@ function capture(step: Step): Promise<{ code: number; output: string }> {
  */
 export async function toolchainStep(root: string, print: (text: string) => void): Promise<boolean> {
   const monitors = ['prometheus', 'alertmanager', 'alertmanager-templates', 'node-exporter'];
-  const rare = ['chromium', 'kernel-root', 'official-containerd', 'qemu', ...monitors];
+  const rare = ['chromium', 'helm', 'kernel-root', 'official-containerd', 'qemu', ...monitors];
   const names = Object.keys(TOOLS).filter((name) => !rare.includes(name));
   const args = [join(root, 'clients/cli/main.ts'), 'toolchain', 'install', ...names];
   const { good } = await runStep({
