@@ -15,6 +15,7 @@ import { obtain } from './toolchain/index.ts';
 import { openFront } from './aws/open-front.ts';
 import type { FrontOptions } from './aws/open-front.ts';
 import { faster, PROFILES } from './aws/profiles.ts';
+import { startBalancer } from './balancer/start.ts';
 
 const home = process.argv[2];
 if (home === undefined)
@@ -90,7 +91,7 @@ function frontOptions(
   machines: Machines,
 ): FrontOptions {
   return {
-    ...{ home: folder, region, accountId, addresses, network, machines, motoUrl },
+    ...{ home: folder, region, accountId, addresses, network, machines, startBalancer, motoUrl },
     admin: { accessKeyId, secretAccessKey },
     s3: { url: s3Url, accessKeyId: s3RootAccessKey, secretAccessKey: s3RootSecretKey },
     profile: faster(PROFILES[aws], speed),

@@ -5,7 +5,7 @@
 import ipaddr from 'ipaddr.js';
 import { AwsError } from './call.ts';
 import type { World } from './world.ts';
-import { itemsOf, textOf } from './xml.ts';
+import { itemsOf, need, textOf } from './xml.ts';
 
 /** The first four addresses of a subnet and its last are AWS's own. */
 const RESERVED_AT_START = 4;
@@ -66,7 +66,7 @@ export async function freeElasticAddress(world: World): Promise<string> {
   const launched = world.instances.all
     .filter(({ state }) => state !== 'terminated')
     .map((each) => each.publicIp);
-  const held = [...elastic, ...launched];
+  const held = [...elastic, ...launched, ...[...world.mirror.guests.values()].map((guest) => guest.publicIp)];
   const [network, bits] = ipaddr.IPv4.parseCIDR(world.addresses.elasticCidr);
   const start = numberOf(network.toString());
   for (let number = start + 1; number < start + 2 ** (32 - bits) - 1; number++) {
@@ -79,3 +79,18 @@ const numberOf = (address: string): number =>
   ipaddr.IPv4.parse(address).octets.reduce((sum, octet) => sum * 256 + octet, 0);
 const addressOf = (number: number): string =>
   [24, 16, 8, 0].map((shift) => Math.floor(number / 2 ** shift) % 256).join('.');
+
+/** AWS takes any free address that is not reserved for what it places by itself; here that is one which a plan may count on. */
+export async function anyAddress(world: World, SubnetId: string): Promise<string> {
+  const [subnet] = itemsOf(await world.read('DescribeSubnets', { 'SubnetId.1': SubnetId }), 'subnetSet');
+  const found = await world.read('GetSubnetCidrReservations', { SubnetId });
+  const reserved = itemsOf(found, 'subnetIpv4CidrReservationSet').map((one) =>
+    ipaddr.IPv4.parseCIDR(need(one, 'cidr')),
+  );
+  const taken = await takenAddresses(world, SubnetId);
+  for (let number = numberOf(need(subnet!, 'cidrBlock').replace(/\/.*/, '')) + 10; ; number++) {
+    const address = addressOf(number);
+    if (!taken.has(address) && !reserved.some((range) => ipaddr.IPv4.parse(address).match(range)))
+      return address;
+  }
+}

@@ -7,6 +7,7 @@ import type { Faults } from './faults.ts';
 import type { InventoryItem } from './inventory.ts';
 import { readAll } from './passage.ts';
 import type { Quotas } from './profiles.ts';
+import { hostSchema } from './hosts.ts';
 
 export interface ControlParts {
   readonly log: CallLog;
@@ -20,6 +21,8 @@ export interface ControlParts {
   readonly computer: string;
   /** Pulls the cable of an instance, or puts it back. */
   readonly setLink: (instanceId: string, up: boolean) => Promise<void>;
+  readonly bootHost: (host: z.output<typeof hostSchema>) => Promise<{ readonly id: string }>;
+  readonly removeHosts: () => Promise<void>;
   /** What the account may have. */
   readonly quotas: Quotas;
 }
@@ -58,6 +61,9 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     for (const id of instances) await setLink(id, up);
     return { ok: true };
   },
+  'POST /_sandbox/hosts': async ({ bootHost }, request) =>
+    bootHost(hostSchema.parse(JSON.parse((await readAll(request)).toString()))),
+  'DELETE /_sandbox/hosts': ({ removeHosts }) => removeHosts().then(() => ({ ok: true })),
   'POST /_sandbox/domains': async ({ registerDomain }, request) => {
     const body: unknown = JSON.parse((await readAll(request)).toString());
     await registerDomain(domainSchema.parse(body).domain);

@@ -19,6 +19,9 @@ export interface InstanceRecord {
   readonly rootDeviceName: string;
   readonly encrypted: boolean;
   readonly vCpus: number;
+  readonly tenancy: string;
+  /** Disks of its type: what is on them outlives a reboot, and no stop. */
+  readonly diskIds: readonly string[];
   readonly interfaceId: string;
   /** Interfaces that go when the instance goes. */
   readonly ownInterfaceIds: readonly string[];

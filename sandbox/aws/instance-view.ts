@@ -28,6 +28,7 @@ export function presentInstance(world: World, instance: XmlObject): void {
   instance['instanceState'] = stateXml(record);
   instance['rootDeviceName'] = record.rootDeviceName;
   instance['clientToken'] = record.clientToken ?? '';
+  instance['placement'] = { ...objectOf(instance, 'placement'), tenancy: record.tenancy };
   instance['reason'] = '';
   delete instance['stateReason'];
   if (record.reason !== undefined) {

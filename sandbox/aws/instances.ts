@@ -61,7 +61,8 @@ export class Instances {
   stop(record: InstanceRecord, force: boolean): void {
     changeState(record, 'stopping', USER_SHUTDOWN);
     this.#enqueue(record, async () => {
-      await this.#halt(record, force);
+      const { machines, haltSeconds } = this.#parts;
+      await (force ? machines.powerCut(record.id) : machines.stop(record.id, haltSeconds));
       if (record.state === 'stopping') record.state = 'stopped';
     });
   }
@@ -128,6 +129,7 @@ export class Instances {
       record.captured = false;
       await ec2Lock.run(() => mirror.apply());
     }
+    if (record.state === 'pending') for (const id of record.diskIds) await machines.volumes.remove(id);
     // Once the lock is free, the call that launched the instance has made its network.
     await ec2Lock.run(() => Promise.resolve());
     await machines.boot({
@@ -138,17 +140,12 @@ export class Instances {
     });
   }
 
-  async #halt(record: InstanceRecord, force: boolean): Promise<void> {
-    const { machines, haltSeconds } = this.#parts;
-    if (force) await machines.powerCut(record.id);
-    else await machines.stop(record.id, haltSeconds);
-  }
-
   async #end(record: InstanceRecord): Promise<void> {
     const { machines, emulator, ec2Lock, mirror, images } = this.#parts;
     await machines.stop(record.id, Math.min(this.#parts.haltSeconds, 10));
     record.lastConsole = await machines.console(record.id).catch(() => '');
     await machines.remove(record.id);
+    for (const id of record.diskIds) await machines.volumes.remove(id);
     await ec2Lock.run(async () => {
       await releaseRecords(emulator, record);
       await mirror.apply();

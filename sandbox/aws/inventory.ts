@@ -7,6 +7,7 @@ import { checksOf } from './route53/health-checks.ts';
 import type { World } from './world.ts';
 import { itemsOf, objectOf, parseXml, textOf } from './xml.ts';
 import type { XmlObject } from './xml.ts';
+import { listBalancers } from './balancer-inventory.ts';
 
 export interface InventoryItem {
   /** As in ARNs: `vpc`, `natgateway`, `security-group`; for what is not EC2's: `role`, `hosted-zone`, `s3-prefix` … */
@@ -24,6 +25,7 @@ export async function takeInventory(world: World, s3: S3Server): Promise<Invento
   const parts = await Promise.all([
     ...KINDS.map((kind) => listKind(world, kind)),
     listIam(world),
+    listBalancers(world.emulator),
     listKeys(world.emulator),
     Promise.resolve(listZones(world)),
     listObjects(s3),

@@ -7,8 +7,8 @@ import type { StoredImage } from './images.ts';
 import type { World } from './world.ts';
 import { itemsOf, objectOf, textOf } from './xml.ts';
 
-/** Answers how many vCPUs the machine has. @throws {AwsError} where there can be no such machine */
-export async function claimType(world: World, params: URLSearchParams, image: StoredImage): Promise<number> {
+/** Answers how many vCPUs the machine has, and how many disks. @throws {AwsError} where there can be no such machine */
+export async function claimType(world: World, params: URLSearchParams, image: StoredImage) {
   const type = params.get('InstanceType') ?? 'm1.small';
   const [known] = itemsOf(
     await world.read('DescribeInstanceTypes', { 'InstanceType.1': type }),
@@ -29,7 +29,8 @@ export async function claimType(world: World, params: URLSearchParams, image: St
     const message = `You have requested more vCPU capacity than your current vCPU limit of ${world.quotas.vCpus} allows for the instance bucket that the specified instance type belongs to.`;
     throw new AwsError('VcpuLimitExceeded', message);
   }
-  return vCpus;
+  const [disks] = itemsOf(objectOf(known, 'instanceStorageInfo'), 'disks');
+  return { vCpus, disks: Number(textOf(disks, 'count') ?? 0) };
 }
 
 /** An interface that is there already decides it, or else the subnet. */

@@ -14,7 +14,16 @@ export async function needsOf(call: Call, account: Account): Promise<Need[]> {
   if (call.service === 'iam') return iamNeeds(call, account);
   if (call.service === 'kms') return kmsNeeds(call, account);
   const action = `${call.service}:${call.action}`;
+  if (call.service === 'elasticloadbalancing') return [{ action, resource: balancedBy(call, account) }];
   if (call.service !== 'route53') return [{ action, resource: call.params.get('RoleArn') ?? '*' }];
   const [, type, id] = /\/(hostedzone|change|healthcheck)\/([^/]+)/.exec(call.path) ?? [];
   return [{ action, resource: type === undefined ? '*' : `arn:aws:route53:::${type}/${id}` }];
+}
+
+/** https://docs.aws.amazon.com/service-authorization/latest/reference/list_awselasticloadbalancingv2.html */
+function balancedBy({ action, params }: Call, { region, accountId }: Account): string {
+  if (action.startsWith('Describe')) return '*';
+  const type = action === 'CreateTargetGroup' ? 'targetgroup' : 'loadbalancer/net';
+  const named = [...params.values()].find((value) => value.startsWith('arn:aws:elasticloadbalancing:'));
+  return named ?? `arn:aws:elasticloadbalancing:${region}:${accountId}:${type}/${params.get('Name')}/*`;
 }

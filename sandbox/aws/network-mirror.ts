@@ -2,7 +2,7 @@
 import type { Network } from '../network/model.ts';
 import type { Emulator } from './emulator.ts';
 import { modelOf, SOURCES } from './network-records.ts';
-import type { NatState, NetworkRecords, PublicIpOf, Source } from './network-records.ts';
+import type { Guests, NatState, NetworkRecords, PublicIpOf, Source } from './network-records.ts';
 import { itemsOf } from './xml.ts';
 
 /** Calls that change EC2's records and never the network. */
@@ -30,6 +30,7 @@ export class NetworkMirror {
   readonly #publicIpOf: PublicIpOf;
   readonly #records: NetworkRecords = {};
   #applied = '';
+  readonly guests: Guests = new Map();
 
   constructor(
     emulator: Emulator,
@@ -55,7 +56,7 @@ export class NetworkMirror {
       this.#records[source] = itemsOf(await this.#emulator.ec2(SOURCES[source]), source);
     };
     await Promise.all(changed.map(read));
-    const model = modelOf(this.#records, this.#natGateways, this.#publicIpOf);
+    const model = modelOf(this.#records, this.#natGateways, this.#publicIpOf, this.guests);
     const text = JSON.stringify(model);
     if (text === this.#applied) return;
     this.#applied = '';

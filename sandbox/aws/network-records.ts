@@ -3,14 +3,13 @@ import type {
   InterfaceModel,
   NatGatewayModel,
   NetworkModel,
-  RouteModel,
-  RouteTableModel,
   SubnetModel,
   VpcModel,
 } from '../network/model.ts';
 import { aclOf, securityGroupModel } from './security-records.ts';
 import { itemsOf, need, textOf } from './xml.ts';
 import type { XmlObject } from './xml.ts';
+import { routeTableModel } from './route-records.ts';
 
 /** Where the model comes from: reads and the sets in their answers. */
 export const SOURCES = {
@@ -39,10 +38,14 @@ export interface NatState {
 /** Public address that came with the launch of an instance. */
 export type PublicIpOf = (instanceId: string) => string | undefined;
 
+/** What has an interface and is no instance, by the id of that. */
+export type Guests = Map<string, Pick<InterfaceModel, 'instanceId' | 'publicIp' | 'outside'>>;
+
 export function modelOf(
   records: Readonly<NetworkRecords>,
   natOf: (id: string) => NatState | undefined,
   publicIpOf: PublicIpOf,
+  guests: Guests,
 ): NetworkModel {
   const {
     vpcSet: vpcs = [],
@@ -67,7 +70,7 @@ export function modelOf(
       .flatMap((subnet) => subnetModel(subnet, tables))
       .map((one) => ({ ...one, ...aclOf(one.id, acls) })),
     routeTables: tables.map((table) => routeTableModel(table)),
-    interfaces: interfaces.flatMap((each) => interfaceModel(each, hopLimits, publicIpOf)),
+    interfaces: interfaces.flatMap((each) => interfaceModel(each, hopLimits, publicIpOf, guests)),
     natGateways: nats.flatMap((nat) => natModel(nat, natOf)),
     securityGroups: groups.map((group) => securityGroupModel(group)),
   };
@@ -97,33 +100,15 @@ function subnetModel(subnet: XmlObject, tables: readonly XmlObject[]): SubnetMod
   return [{ id, vpcId, cidr: need(subnet, 'cidrBlock'), routeTableId: need(table, 'routeTableId') }];
 }
 
-function routeTableModel(table: XmlObject): RouteTableModel {
-  const routes = itemsOf(table, 'routeSet').flatMap((route): RouteModel[] => {
-    const destination = textOf(route, 'destinationCidrBlock');
-    const target = routeTarget(route);
-    return destination === undefined || target === undefined ? [] : [{ destination, target }];
-  });
-  return { id: need(table, 'routeTableId'), vpcId: need(table, 'vpcId'), routes };
-}
-
-function routeTarget(route: XmlObject): RouteModel['target'] | undefined {
-  const gateway = textOf(route, 'gatewayId');
-  if (gateway === 'local') return undefined;
-  if (textOf(route, 'state') === 'blackhole') return { kind: 'blackhole' };
-  if (gateway?.startsWith('igw-') === true) return { kind: 'internet-gateway' };
-  const nat = textOf(route, 'natGatewayId');
-  if (nat !== undefined) return { kind: 'nat-gateway', id: nat };
-  const id = textOf(route, 'networkInterfaceId');
-  return id === undefined ? { kind: 'blackhole' } : { kind: 'interface', id };
-}
-
 function interfaceModel(
   each: XmlObject,
   hopLimits: ReadonlyMap<string, number>,
   publicIpOf: PublicIpOf,
+  guests: Guests,
 ): InterfaceModel[] {
-  const instanceId = textOf(each, 'attachment', 'instanceId');
-  const metadataHopLimit = hopLimits.get(instanceId ?? '');
+  const guest = guests.get(need(each, 'networkInterfaceId'));
+  const instanceId = guest?.instanceId ?? textOf(each, 'attachment', 'instanceId');
+  const metadataHopLimit = guest ? 1 : hopLimits.get(instanceId ?? '');
   if (instanceId === undefined || metadataHopLimit === undefined) return [];
   const publicIp = textOf(each, 'association', 'publicIp') ?? publicIpOf(instanceId);
   const model = {
@@ -138,6 +123,7 @@ function interfaceModel(
       .map((group) => need(group, 'groupId'))
       .sort(),
     metadataHopLimit,
+    ...guest,
   };
   return [publicIp === undefined ? model : { ...model, publicIp }];
 }

@@ -5,7 +5,7 @@ import type { Network, SandboxAddresses } from '../network/model.ts';
 import { Access } from './access.ts';
 import { CallLog } from './call-log.ts';
 import type { Rule } from './call.ts';
-import { control } from './control.ts';
+import { control, type ControlParts } from './control.ts';
 import { Emulator } from './emulator.ts';
 import { Faults } from './faults.ts';
 import { Identities } from './identity.ts';
@@ -28,6 +28,8 @@ import { StaleReads } from './stale-reads.ts';
 import type { World } from './world.ts';
 import { itemsOf, textOf } from './xml.ts';
 import { requireInstance } from './rules/describe-instances.ts';
+import type { StartBalancer } from '../balancer/model.ts';
+import { bootHost, removeHosts } from './hosts.ts';
 
 export interface FrontOptions {
   readonly home: string;
@@ -39,6 +41,7 @@ export interface FrontOptions {
   readonly s3: { readonly url: string; readonly accessKeyId: string; readonly secretAccessKey: string };
   readonly network: Network;
   readonly machines: Machines;
+  readonly startBalancer: StartBalancer;
   readonly profile: Profile;
   /** Outside of all other rules: what it sees is what clients get. */
   readonly watch?: Rule;
@@ -75,11 +78,13 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
   );
   const access = new Access({ ...world, unseenMs: world.delays.policyMs });
   let register = (_domain: string): Promise<void> => Promise.resolve();
-  const controlParts = {
+  const controlParts: ControlParts = {
     ...{ log, faults, computer: addresses.computer, quotas: world.quotas },
     inventory: () => takeInventory(world, server),
     health: async () => void (await emulator.ec2('DescribeRegions')),
     setLink: (id: string, up: boolean) => setLink(world, id, up),
+    bootHost: (host) => bootHost(world, home, host),
+    removeHosts: () => removeHosts(world),
     registerDomain: (domain: string) => register(domain),
   };
   const front: Front = new Front({
@@ -111,7 +116,7 @@ function makeWorld(
   identities: Identities,
   read: World['read'],
 ): World {
-  const { region, accountId, addresses, network, machines } = options;
+  const { region, accountId, addresses, network, machines, startBalancer } = options;
   const { profile } = options;
   const { delays } = profile;
   const images = new ImageStore(join(options.home, 'images'));
@@ -129,7 +134,7 @@ function makeWorld(
   return {
     ...{ profile, delays, quotas: { ...profile.quotas } },
     ...{ region, accountId, addresses, emulator, identities, images, instances, network, machines },
-    ...{ mirror, route53, ec2Lock, natGateways, read },
+    ...{ mirror, route53, ec2Lock, natGateways, startBalancer, read },
   };
 }
 

@@ -11,6 +11,7 @@ import type { NetworkMirror } from './network-mirror.ts';
 import type { Delays, Profile, Quotas } from './profiles.ts';
 import type { Route53 } from './route53/service.ts';
 import type { XmlObject } from './xml.ts';
+import type { StartBalancer } from '../balancer/model.ts';
 
 export interface World {
   readonly region: string;
@@ -25,6 +26,7 @@ export interface World {
   readonly instances: Instances;
   readonly network: Network;
   readonly machines: Machines;
+  readonly startBalancer: StartBalancer;
   readonly mirror: NetworkMirror;
   readonly route53: Route53;
   /** Held while EC2's records change; whoever holds it sees them stand still. */

@@ -68,10 +68,10 @@ export class NameServers {
   }
 
   #write(): void {
-    const { zones, sets } = this.#route53.store;
+    const { store } = this.#route53;
     const files = renderFiles(
       {
-        ...{ zones: [...zones.values()], sets: [...sets.values()], domains: this.#domains },
+        ...{ zones: store.served(), sets: [...store.sets.values()], domains: this.#domains },
         choose: this.#weights.choose,
       },
       this.#folder,

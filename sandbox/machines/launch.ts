@@ -6,7 +6,6 @@ import { closeSync, openSync } from 'node:fs';
 import { overlayOptions } from './disk.ts';
 import type { Disk } from './disk.ts';
 import type { MachineSpec } from './model.ts';
-import { deviceName } from './volumes.ts';
 
 /**
  * $1: the machine's cgroups, one per line; $2, $3: options and place of the root's mount; then nspawn's arguments.
@@ -34,7 +33,7 @@ export function launch(
       overlayOptions(disk, spec.layers),
       disk.root,
       ...nspawnArguments(spec, disk, namespace),
-      ...devices.map((device, at) => `--bind=${device}:${deviceName(at + 1)}`),
+      ...devices.map((device) => `--bind=${device}`),
     ];
     return spawn('sh', ['-c', LAUNCH, 'sh', ...args], {
       stdio: ['ignore', log, log],

@@ -10,6 +10,8 @@ import { loopDevicesBelow } from './loop-devices.ts';
 export interface MachineVolume {
   readonly id: string;
   readonly gib: number;
+  /** It comes with the machine's type. */
+  readonly isEphemeral?: true;
 }
 
 export const volumesFolder = (home: string): string => join(home, 'volumes');
@@ -44,8 +46,9 @@ async function closeVolume(home: string, id: string): Promise<void> {
 const removeVolume = (home: string, id: string): Promise<void> =>
   rm(folderOf(home, id), { recursive: true, force: true });
 
-/** How the machine's kernel calls its volumes beside the root's, from 1. */
-export const deviceName = (place: number): string => `/dev/nvme${place}n1`;
+/** How a machine finds its volumes beside the root's, from 1: as its kernel calls them, or udev. */
+const deviceName = ({ id, isEphemeral }: MachineVolume, place: number): string =>
+  isEphemeral ? `/dev/disk/by-id/nvme-Amazon_EC2_NVMe_Instance_Storage_${id}` : `/dev/nvme${place}n1`;
 
 /** Which volumes machines have, whether they run or not. */
 export class Volumes {
@@ -75,16 +78,17 @@ export class Volumes {
       const numbers = readFileSync(`/sys/block/${basename(device)}/dev`, 'utf8')
         .trim()
         .split(':');
-      const path = `/proc/${init}/root${deviceName(attached.length)}`;
+      const path = `/proc/${init}/root${deviceName(volume, attached.length)}`;
       await run('mknod', ['--mode=0600', path, 'b', ...numbers]);
     }
     this.#attached.set(instanceId, attached);
   }
 
-  /** Devices of the computer that a machine boots with. */
+  /** Devices of the computer that a machine boots with, each as `device:name`. */
   async open(instanceId: string): Promise<readonly string[]> {
     const devices: string[] = [];
-    for (const volume of this.#of(instanceId)) devices.push(await openVolume(this.#home, volume));
+    for (const volume of this.#of(instanceId))
+      devices.push(`${await openVolume(this.#home, volume)}:${deviceName(volume, devices.length + 1)}`);
     return devices;
   }
 

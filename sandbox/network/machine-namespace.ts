@@ -6,6 +6,7 @@ import type { NamespacePlan } from './plan.ts';
 
 /** Pure: what the namespace of an interface must hold. Rules for it are its router's business. */
 export function renderMachine(card: InterfaceModel, subnet: SubnetModel, index: number): NamespacePlan {
+  const address = card.outside ? `${card.outside}/32` : `${card.privateIp}/${prefixLength(subnet.cidr)}`;
   return {
     name: machineName(index, card.id),
     settings: {
@@ -17,9 +18,11 @@ export function renderMachine(card: InterfaceModel, subnet: SubnetModel, index: 
     ruleset: '',
     steps: [
       { add: 'link set lo up' },
-      { add: `addr replace ${card.privateIp}/${prefixLength(subnet.cidr)} dev ${MACHINE_LINK}` },
+      { add: `addr replace ${address} dev ${MACHINE_LINK}` },
       { add: `link set ${MACHINE_LINK} up` },
-      { add: `route replace default via ${subnetAddress(subnet.cidr, 1)} dev ${MACHINE_LINK}` },
+      {
+        add: `route replace default via ${subnetAddress(subnet.cidr, 1)} dev ${MACHINE_LINK}${card.outside ? ' onlink' : ''}`,
+      },
     ],
   };
 }

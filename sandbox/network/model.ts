@@ -55,7 +55,7 @@ export interface RouteModel {
     | { readonly kind: 'blackhole' };
 }
 
-/** An elastic network interface in use by an instance. */
+/** An elastic network interface in use by an instance, a load balancer or a host. */
 export interface InterfaceModel {
   readonly id: string;
   readonly instanceId: string;
@@ -69,6 +69,8 @@ export interface InterfaceModel {
   readonly securityGroupIds: readonly string[];
   /** IP TTL of answers from 169.254.169.254 (HttpPutResponseHopLimit). */
   readonly metadataHopLimit: number;
+  /** Of a host outside the VPC, whose way in this interface is: all that it sends comes from there. */
+  readonly outside?: string;
 }
 
 export interface NatGatewayModel {

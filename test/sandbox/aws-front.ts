@@ -169,6 +169,8 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
     motoUrl: `http://127.0.0.1:${motoPort}`,
     s3: { url: s3.url, ...s3.root },
     profile,
+    // No machine is there that could answer.
+    startBalancer: () => ({ serve: () => undefined, stateOf: () => 'unhealthy', close: () => undefined }),
     watch,
     logsParameters: true,
   });

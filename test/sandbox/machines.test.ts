@@ -210,7 +210,7 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
   test('etcd of a director gets the volume that is attached for it, and the next machine what is on it', async () => {
     const { machines, spec, home } = sandbox;
     const volume = { id: 'vol-1', gib: 1 };
-    const mount = (id: string) => inside(home, id, 'sh', '/usr/local/lib/zonewright/mount-etcd-volume');
+    const mount = (id: string) => inside(home, id, 'sh', '/usr/local/lib/zonewright/mount-disks', 'etcd');
     const start = (id: string) => inside(home, id, 'systemctl', 'start', 'zonewright-etcd-volume.service');
     const source = (id: string, folder = 'etcd') =>
       inside(home, id, 'findmnt', '-n', '-o', 'SOURCE,FSTYPE', `/var/lib/${folder}`);
@@ -219,7 +219,7 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
       await machines.boot({ ...spec('c'), instanceId: id });
       await consoleShows(machines, id, `${id} runs`);
       for (const [from, to] of [
-        ['files/mount-etcd-volume', 'usr/local/lib/zonewright/mount-etcd-volume'],
+        ['files/mount-disks', 'usr/local/lib/zonewright/mount-disks'],
         ['units/zonewright-etcd-volume.service', 'etc/systemd/system/zonewright-etcd-volume.service'],
       ] as const) {
         const program = `install -D -m 0755 /dev/stdin /${to} <<'END'\n${await readFile(join(IMAGE, from), 'utf8')}END\n`;

@@ -75,7 +75,7 @@ const checkXml = (check: HealthCheck): XmlObject => ({
 
 /** Looks once at an endpoint, by an address of its name. @returns whether its state has changed */
 export async function probe(store: ZoneStore, check: HealthCheck): Promise<boolean> {
-  const records = [...store.zones.values()].flatMap((zone) => zone.records);
+  const records = store.served().flatMap((zone) => zone.records);
   const [address] = records.find(({ name, type }) => name === check.domain && type === 'A')?.values ?? [];
   const isUp = address !== undefined && (await takesConnection(address, check.port));
   check.against = isUp === check.isHealthy ? 0 : check.against + 1;

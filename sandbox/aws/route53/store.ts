@@ -71,6 +71,8 @@ export class ZoneStore {
   readonly changes = new Map<string, Change>();
   /** By their references; null for one that was deleted. */
   readonly healthChecks = new Map<string, HealthCheck | null>();
+  /** Addresses of load balancers by their names, for aliases. */
+  readonly balancers = new Map<string, string>();
   readonly #addresses: SandboxAddresses;
 
   constructor(addresses: SandboxAddresses) {
@@ -98,6 +100,17 @@ export class ZoneStore {
       'LimitsExceeded',
       `The sandbox has name servers for ${MOST_SETS} delegation sets only`,
     );
+  }
+
+  /** The zones as name servers answer them: an alias of a load balancer has its address. */
+  served(): HostedZone[] {
+    const answered = (record: RecordSet): RecordSet => {
+      const address = this.balancers.get(record.alias?.name ?? '');
+      return address === undefined
+        ? record
+        : { name: record.name, type: record.type, ttl: 60, values: [address] };
+    };
+    return [...this.zones.values()].map((zone) => ({ ...zone, records: zone.records.map(answered) }));
   }
 
   zone(id: string): HostedZone {

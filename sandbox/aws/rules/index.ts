@@ -13,6 +13,7 @@ import { images } from './images.ts';
 import { instanceAttributes } from './instance-attributes.ts';
 import { instanceProfiles } from './instance-profiles.ts';
 import { instanceStates } from './instance-states.ts';
+import { loadBalancers } from './load-balancers.ts';
 import { natGateways } from './nat-gateways.ts';
 import { networkInterfaces } from './network-interfaces.ts';
 import { offerings } from './offerings.ts';
@@ -45,6 +46,7 @@ export const rulesOf = (world: World): Rule[] => [
   snapshots(world),
   imageTags(world),
   natGateways(world),
+  loadBalancers(world),
   elasticAddresses(world),
   networkInterfaces(world),
   dependencies(world),

@@ -5,7 +5,7 @@
  */
 import { AwsError, filtersOf, matchesPattern, setFilters } from '../call.ts';
 import type { Call, Next, Answer, Rule } from '../call.ts';
-import { claimAddress } from '../addresses.ts';
+import { anyAddress, claimAddress } from '../addresses.ts';
 import type { NatRecord } from '../nat-gateways.ts';
 import type { World } from '../world.ts';
 import { itemsOf, objectOf, textOf } from '../xml.ts';
@@ -73,7 +73,11 @@ function present(world: World, nat: XmlObject): void {
 async function create(world: World, call: Call, next: Next): Promise<Answer> {
   const subnetId = call.params.get('SubnetId') ?? '';
   const allocationId = call.params.get('AllocationId') ?? '';
-  const privateIp = await claimAddress(world, subnetId, call.params.get('PrivateIpAddress') ?? undefined);
+  const privateIp = await claimAddress(
+    world,
+    subnetId,
+    call.params.get('PrivateIpAddress') ?? (await anyAddress(world, subnetId)),
+  );
   const addresses = await world.read('DescribeAddresses', { 'AllocationId.1': allocationId });
   if (textOf(itemsOf(addresses, 'addressesSet')[0], 'associationId') !== undefined) {
     throw new AwsError(
@@ -103,7 +107,7 @@ async function create(world: World, call: Call, next: Next): Promise<Answer> {
   return { ...answer, document: { ...document, fields: world.natGateways.correct(document.fields) } };
 }
 
-async function withoutInternet(world: World, subnetId: string): Promise<NatRecord['failure']> {
+export async function withoutInternet(world: World, subnetId: string): Promise<NatRecord['failure']> {
   const [subnet] = itemsOf(await world.read('DescribeSubnets', { 'SubnetId.1': subnetId }), 'subnetSet');
   const vpcId = textOf(subnet, 'vpcId') ?? '';
   const gateways = await world.read('DescribeInternetGateways', {

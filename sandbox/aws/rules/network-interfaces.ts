@@ -52,6 +52,15 @@ function present(world: World, each: XmlObject): void {
     };
     return;
   }
+  const { publicIp } = world.mirror.guests.get(id) ?? {};
+  if (publicIp !== undefined) {
+    Object.assign(each, {
+      status: 'in-use',
+      interfaceType: 'network_load_balancer',
+      requesterManaged: 'true',
+    });
+    each['association'] = { publicIp };
+  }
   const instanceId = textOf(each, 'attachment', 'instanceId');
   if (instanceId === undefined) return;
   const record = world.instances.get(instanceId);

@@ -72,7 +72,7 @@ async function launchOne(world: World, original: Call, next: Next, image: Stored
   const nicGiven = params.has('NetworkInterface.1.NetworkInterfaceId');
   await (nicGiven ? placeByInterface(world, params) : placeInSubnet(world, params));
   await refuseForeignGroups(world, params);
-  const vCpus = await claimType(world, params, image);
+  const { vCpus, disks } = await claimType(world, params, image);
   const encrypted = rootDevice(params, image);
   const wantsPublic = original.params.get('NetworkInterface.1.AssociatePublicIpAddress') === 'true';
   const publicIp = wantsPublic ? await freeElasticAddress(world) : undefined;
@@ -84,15 +84,13 @@ async function launchOne(world: World, original: Call, next: Next, image: Stored
   const interfaceId = textOf(nic, 'networkInterfaceId') ?? '';
   const kept = params.get('NetworkInterface.1.DeleteOnTermination') === 'false';
   const token = params.get('ClientToken');
+  const id = textOf(instance, 'instanceId') ?? '';
+  const diskIds = Array.from({ length: disks }, (_, at) => `${id}-${at}`);
+  for (const disk of diskIds)
+    await world.machines.volumes.attach(id, { id: disk, gib: 1, isEphemeral: true });
   world.instances.launch({
-    ...{
-      id: textOf(instance, 'instanceId') ?? '',
-      imageId: image.id,
-      layers: image.layers,
-      encrypted,
-      vCpus,
-      interfaceId,
-    },
+    ...{ id, imageId: image.id, layers: image.layers, encrypted, vCpus, interfaceId, diskIds },
+    tenancy: params.get('Placement.Tenancy') ?? 'default',
     rootDeviceName: image.rootDeviceName,
     ownInterfaceIds: nicGiven || kept ? [] : [interfaceId],
     privateIp: textOf(nic, 'privateIpAddress') ?? textOf(instance, 'privateIpAddress') ?? '',

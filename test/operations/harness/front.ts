@@ -45,6 +45,15 @@ export class Front {
     await this.#send('POST', 'links', { instances, up });
   }
 
+  /** Boots plain Debian at an address outside the VPC, behind an interface of it. */
+  async bootHost(interfaceId: string, address: string): Promise<void> {
+    await this.#send('POST', 'hosts', { interfaceId, address });
+  }
+
+  async removeHosts(): Promise<void> {
+    await this.#send('DELETE', 'hosts');
+  }
+
   async #get(path: string): Promise<unknown> {
     const response = await fetch(`${this.#base}/${path}`);
     if (!response.ok)

@@ -1,0 +1,76 @@
+/**
+ * Network load balancers that carry connections: provisioned in their time, with targets that are checked and drained.
+ * https://docs.aws.amazon.com/elasticloadbalancing/latest/APIReference/API_CreateLoadBalancer.html
+ */
+import { Balancers } from '../balancers.ts';
+import {
+  AwsError,
+  isRead,
+  listOf,
+  structuresOf,
+  type Answer,
+  type Call,
+  type Next,
+  type Rule,
+} from '../call.ts';
+import type { World } from '../world.ts';
+import { itemsOf, need, objectOf } from '../xml.ts';
+import { withoutInternet } from './nat-gateways.ts';
+
+export function loadBalancers(world: World): Rule {
+  const balancers = new Balancers(world, world.startBalancer);
+  return {
+    name: 'load-balancers',
+    actions: ['elasticloadbalancing:*'],
+    async apply(call, next) {
+      const answer = isRead(call.action)
+        ? await next(call)
+        : await world.ec2Lock.run(() => change(world, balancers, call, next));
+      const result = resultOf(call, answer);
+      for (const one of itemsOf(result, 'LoadBalancers'))
+        one['State'] = { Code: balancers.stateOf(need(one, 'LoadBalancerArn')) };
+      if (call.action === 'DescribeTargetHealth') {
+        const member = balancers
+          .healthOf(call.params.get('TargetGroupArn') ?? '')
+          .map(({ address, state }) => ({ Target: { Id: address }, TargetHealth: { State: state } }));
+        result['TargetHealthDescriptions'] = { member };
+      }
+      return answer;
+    },
+  };
+}
+
+const resultOf = ({ action }: Call, { document }: Answer) => objectOf(document?.fields, `${action}Result`);
+
+async function change(world: World, balancers: Balancers, call: Call, next: Next): Promise<Answer> {
+  const { action, params } = call;
+  if (action === 'CreateLoadBalancer') return create(world, balancers, call, next);
+  const answer = await next(call);
+  if (action === 'DeleteLoadBalancer')
+    balancers
+      .remove(params.get('LoadBalancerArn') ?? '')
+      .catch((error: unknown) => console.error('Cannot follow a load balancer', error));
+  if (action.endsWith('Targets')) {
+    const addresses = structuresOf(params, 'Targets.member').map((target) => target.get('Id') ?? '');
+    balancers.setTargets(params.get('TargetGroupArn') ?? '', addresses, action === 'RegisterTargets');
+  }
+  await balancers.follow();
+  return answer;
+}
+
+async function create(world: World, balancers: Balancers, call: Call, next: Next): Promise<Answer> {
+  const { params } = call;
+  const [subnetId = ''] = listOf(params, 'Subnets.member');
+  const all = await balancers.list('DescribeLoadBalancers', 'LoadBalancers');
+  if (all.some((one) => one['LoadBalancerName'] === params.get('Name')))
+    throw new AwsError('DuplicateLoadBalancerName', 'A load balancer with the same name exists');
+  const failure = await withoutInternet(world, subnetId);
+  if (failure !== undefined) throw new AwsError('InvalidSubnet', failure.message);
+  const answer = await next(call);
+  await balancers.add(
+    itemsOf(resultOf(call, answer), 'LoadBalancers')[0]!,
+    subnetId,
+    listOf(params, 'SecurityGroups.member'),
+  );
+  return answer;
+}

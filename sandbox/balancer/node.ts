@@ -1,0 +1,73 @@
+/**
+ * The node of a network load balancer, as a process. Unlike a proxy it never tries another target, and where none is healthy it
+ * sends to all: https://docs.aws.amazon.com/elasticloadbalancing/latest/network/target-group-health-checks.html
+ */
+import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { get } from 'node:https';
+import { connect, createServer, type Server, type Socket } from 'node:net';
+import { pipeline } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { BalancedPort, TargetState } from './model.ts';
+
+const CHECK_MS = 4_000;
+const servers = new Map<number, Server>();
+/** By `address:port`. */
+const targets = new Map<string, { readonly host: string; readonly port: number; state: TargetState }>();
+
+process.on('disconnect', () => process.exit());
+process.on('message', (ports: readonly BalancedPort[]) => {
+  for (const [port, server] of servers) {
+    if (ports.some((one) => one.port === port)) continue;
+    server.close();
+    servers.delete(port);
+  }
+  for (const [name, { host, port }] of targets)
+    if (!ports.some((one) => one.port === port && one.targets.includes(host))) targets.delete(name);
+  for (const one of ports) {
+    if (!servers.has(one.port))
+      servers.set(one.port, createServer({ allowHalfOpen: true }, pass).listen(one.port, '0.0.0.0'));
+    for (const host of one.targets) if (!targets.has(`${host}:${one.port}`)) void keepChecking(host, one);
+  }
+  tell();
+});
+
+function tell(): void {
+  process.send?.(Object.fromEntries([...targets].map(([name, { state }]) => [name, state])));
+}
+
+function pass(client: Socket): void {
+  const all = [...targets.values()].filter(({ port }) => port === client.localPort);
+  const healthy = all.filter(({ state }) => state === 'healthy');
+  const choices = healthy.length > 0 ? healthy : all;
+  if (choices.length === 0) return void client.resetAndDestroy();
+  const target = connect({ ...choices[randomInt(choices.length)]!, allowHalfOpen: true });
+  pipeline(client, target, client, () => undefined);
+}
+
+async function keepChecking(host: string, checked: BalancedPort): Promise<void> {
+  const { port, intervalSeconds, threshold } = checked;
+  const [name, target] = [`${host}:${port}`, { host, port, state: 'initial' as TargetState }];
+  targets.set(name, target);
+  for (let against = 0; targets.get(name) === target;) {
+    const next = sleep(intervalSeconds * 1_000);
+    const seen = (await answers(host, checked).catch(() => false)) ? 'healthy' : 'unhealthy';
+    against = seen === target.state ? 0 : against + 1;
+    if (against >= threshold || (target.state === 'initial' && seen === 'healthy'))
+      [target.state, against] = [seen, 0];
+    tell();
+    await next;
+  }
+}
+
+async function answers(host: string, { port, healthPath: path }: BalancedPort): Promise<boolean> {
+  const signal = AbortSignal.timeout(CHECK_MS);
+  const asked =
+    path === undefined
+      ? connect({ host, port, signal })
+      : get({ host, port, path, signal, agent: false, rejectUnauthorized: false });
+  const [answer] = (await once(asked, path === undefined ? 'connect' : 'response')) as [IncomingMessage?];
+  asked.destroy();
+  return (answer?.statusCode ?? 200) < 400;
+}

@@ -1,0 +1,17 @@
+import { spawn } from 'node:child_process';
+import { join } from 'node:path';
+import type { StartBalancer, TargetState } from './model.ts';
+
+/** A process in the namespace of its interface, so that routes and security groups hold for it. It ends with this one. */
+export const startBalancer: StartBalancer = (namespace) => {
+  const command = [`--net=${namespace}`, process.execPath, join(import.meta.dirname, 'node.ts')];
+  const child = spawn('nsenter', command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
+  let states: Readonly<Record<string, TargetState>> = {};
+  child.on('message', (told: typeof states) => (states = told));
+  child.on('error', (error) => console.error('Cannot run a load balancer', error));
+  return {
+    serve: (ports) => void child.send(ports),
+    stateOf: (target) => states[target] ?? 'initial',
+    close: () => void child.kill('SIGKILL'),
+  };
+};
