@@ -20,6 +20,7 @@ import { elasticIpEffect } from './effects/elastic-ip.ts';
 import { environmentNamesEffect } from './effects/environment-names.ts';
 import { etcdBackupEffect } from './effects/etcd-backup.ts';
 import { healthCheckEffect } from './effects/health-check.ts';
+import { hostEffect } from './effects/host.ts';
 import { hostedZoneEffect } from './effects/hosted-zone.ts';
 import { imageVerificationEffect } from './effects/image-verification.ts';
 import { imageEffect } from './effects/image.ts';
@@ -27,6 +28,7 @@ import { instanceProfileEffect } from './effects/instance-profile.ts';
 import { instanceHaltEffect } from './effects/instance-halt.ts';
 import { instanceEffect } from './effects/instance.ts';
 import { internetGatewayEffect } from './effects/internet-gateway.ts';
+import { loadBalancerEffect } from './effects/load-balancer.ts';
 import { machineCertificatesEffect } from './effects/machine-certificates.ts';
 import { natGatewayEffect } from './effects/nat-gateway.ts';
 import { networkAclEffect } from './effects/network-acl.ts';
@@ -60,11 +62,13 @@ export const createAwsEffects = (clients: Clients, settings: StoreSettings & Rol
   's3-endpoint': s3EndpointEffect(clients),
   'security-group': securityGroupEffect(clients),
   'security-group-rules': securityGroupRulesEffect(clients),
+  'load-balancer': loadBalancerEffect(clients),
   role: roleEffect(clients, settings),
   'instance-profile': instanceProfileEffect(clients),
   'network-interface': networkInterfaceEffect(clients),
   'data-volume': dataVolumeEffect(clients),
   instance: instanceEffect(clients),
+  host: hostEffect(clients, settings),
   image: imageEffect(clients),
   'image-verification': imageVerificationEffect(clients),
   'delegation-set': delegationSetEffect(clients),

@@ -10,7 +10,7 @@ import { MachineFiles } from './host/files.ts';
 import { KubernetesApi } from './host/kubernetes.ts';
 import { NodePods } from './host/pods.ts';
 import { readMachineConfig, untilStopped, variable } from './host/settings.ts';
-import { openMachineStore } from './host/store.ts';
+import { openOwnStore } from './host/relayed-store.ts';
 
 /** Certificates are renewed months before they end. */
 const EVERY_MS = 60_000;
@@ -27,7 +27,7 @@ await untilStopped(async (signal) => {
     variable('ZW_NODE_NAME'),
   );
   pods.onChange = bell.ring;
-  const store = await openMachineStore(config);
+  const store = await openOwnStore(config);
   const files = new MachineFiles('/');
   if (isTold(config, EVERY_NODE)) {
     // By it this node's router knows services that speak TLS; where no public name does, it may not be read.

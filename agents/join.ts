@@ -4,7 +4,7 @@ import { joinZone } from './join/join.ts';
 import { JoinReport } from './join/report.ts';
 import { MachineFiles } from './host/files.ts';
 import { readNodeFacts } from './host/metadata.ts';
-import { openMachineStore } from './host/store.ts';
+import { openOwnStore } from './host/relayed-store.ts';
 import { systemd } from './host/systemd.ts';
 
 const report = new JoinReport(readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim());
@@ -14,7 +14,7 @@ try {
     systemd,
     report,
     readFacts: readNodeFacts,
-    openStore: openMachineStore,
+    openStore: openOwnStore,
     pollMs: 1000,
     healthMs: 300_000,
   });

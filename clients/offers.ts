@@ -15,6 +15,8 @@ interface Offer {
   /** Availability zones in which machines of the type can be had, in the order of their names. */
   readonly zones: readonly string[];
   readonly architectures: readonly string[];
+  /** NVMe disks come with it. */
+  readonly hasDisks: boolean;
 }
 
 /** A machine that somebody wants, and where its type is written. */
@@ -23,6 +25,7 @@ export interface WantedMachine {
   readonly instanceType: string;
   /** Any that has the type without it. */
   readonly availabilityZone?: string;
+  readonly ephemeral?: true;
 }
 
 /** Names of the availability zones that this account can use. @throws {InvalidInput} where there is none */
@@ -57,11 +60,12 @@ async function offersOf(
   const zonesOf = (type: string): string[] =>
     offerings.flatMap(({ InstanceType, Location = '' }) => (InstanceType === type ? [Location] : []));
   return new Map(
-    known.map(({ InstanceType = '', ProcessorInfo }) => [
+    known.map(({ InstanceType = '', ProcessorInfo, InstanceStorageInfo }) => [
       InstanceType,
       {
         zones: usable.filter((zone) => zonesOf(InstanceType).includes(zone)),
         architectures: ProcessorInfo?.SupportedArchitectures ?? [],
+        hasDisks: (InstanceStorageInfo?.NvmeSupport ?? 'unsupported') !== 'unsupported',
       },
     ]),
   );
@@ -85,9 +89,10 @@ export async function placeMachines(
   const types = machines.map(({ instanceType }) => instanceType);
   const offers = await offersOf(aws, types, usable ?? (await availabilityZones(aws)));
   const issues = new Map<string, InputIssue>();
-  const places = machines.map(({ path, instanceType, availabilityZone }) => {
+  const places = machines.map((machine) => {
+    const { path, instanceType, availabilityZone } = machine;
     const offer = offers.get(instanceType);
-    const expected = whyNot(instanceType, offer, architecture, availabilityZone);
+    const expected = whyNot(machine, offer, architecture);
     // Ten workers of a pool are wrong once.
     if (expected !== undefined) issues.set(`${path} ${expected}`, { path, value: instanceType, expected });
     return availabilityZone ?? offer?.zones[0] ?? '';
@@ -97,14 +102,15 @@ export async function placeMachines(
 }
 
 function whyNot(
-  type: string,
+  { instanceType: type, availabilityZone: zone, ephemeral }: WantedMachine,
   offer: Offer | undefined,
   architecture: string | undefined,
-  zone: string | undefined,
 ): string | undefined {
   if (offer === undefined || offer.zones.length === 0) return 'an instance type that this region has';
   if (architecture !== undefined && !offer.architectures.includes(architecture))
     return `a type for ${architecture}, as the image is: ${type} is for ${offer.architectures.join(', ')}`;
+  if (ephemeral && !offer.hasDisks)
+    return 'a type with NVMe disks, which "ephemeral" asks for, e.g. m6id.large';
   if (zone === undefined || offer.zones.includes(zone)) return undefined;
   return `a type that ${zone} has: ${type} is offered in ${offer.zones.join(', ')}`;
 }

@@ -8,6 +8,7 @@
 #   https://aws.amazon.com/ec2/pricing/on-demand/
 #   https://aws.amazon.com/ebs/pricing/
 #   https://aws.amazon.com/vpc/pricing/
+#   https://aws.amazon.com/elasticloadbalancing/pricing/
 #   https://aws.amazon.com/route53/pricing/
 asOf: 2026-01-19
 
@@ -37,5 +38,6 @@ regions:
           - { above: 64000, price: 0.03185 }
         throughput: []
     natGateway: 0.045 # an hour
+    loadBalancer: 0.0225 # an hour
     publicAddress: 0.005 # an hour
     hostedZone: 0.5 # a month; each above the 25th of an account costs less

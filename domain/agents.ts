@@ -6,6 +6,7 @@
 import { type Agent, type AgentCertificate, node } from './machines/agent.ts';
 import { credentials } from './machines/credentials.ts';
 import { haproxy, nodeRouter } from './machines/haproxy.ts';
+import { hostRelay } from './machines/host-relay.ts';
 import { https } from './machines/https.ts';
 import { LOG_AGENTS } from './machines/kept-logs.ts';
 import { MONITORS } from './machines/monitoring.ts';
@@ -110,6 +111,7 @@ export const AGENTS = {
   'node-router': nodeRouter,
   https,
   'sign-in': signIn,
+  'host-relay': hostRelay,
   names: nameServer,
   'zone-worker': zoneWorker,
   ...MONITORS,

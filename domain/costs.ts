@@ -1,11 +1,16 @@
 /** What a plan costs a month. No part of the plan, whose hash is approved: prices change, and the plan does not. */
-import type { PlannedStep } from './plan.ts';
 import type { PriceList, Rates, RegionPrices } from './prices.ts';
-import type { PlanOf } from './resources/index.ts';
+import type { Kind, PlanOf } from './resources/index.ts';
 import type { Volume } from './volume.ts';
 
 /** As AWS reckons a month. */
 const HOURS = 730;
+
+/** A step of a plan, or what a manifest has of it. */
+interface Part {
+  readonly kind: Kind;
+  readonly plan: unknown;
+}
 
 interface Priced {
   /** `instance`, `volume`, `NAT gateway`, … */
@@ -37,11 +42,7 @@ interface Item extends Priced {
 }
 
 /** What the resources of a plan cost as long as they are there; traffic and requests come on top. */
-export function monthlyCosts(
-  steps: readonly PlannedStep[],
-  region: string,
-  { asOf, regions }: PriceList,
-): Costs {
+export function monthlyCosts(steps: readonly Part[], region: string, { asOf, regions }: PriceList): Costs {
   const items = steps.flatMap((step) => itemsOf(step, regions[region] ?? {}));
   const parts = new Map<string, CostPart>();
   const unpriced = new Set<string>();
@@ -65,11 +66,12 @@ const sumOf = (parts: readonly CostPart[]): number =>
 const hourly = (price: number | undefined) => (price === undefined ? undefined : price * HOURS);
 
 /** What a step makes that is paid for by the time; all else is free, or paid for by use. */
-function itemsOf({ kind, plan }: PlannedStep, prices: RegionPrices): Item[] {
+function itemsOf({ kind, plan }: Part, prices: RegionPrices): Item[] {
   switch (kind) {
     case 'instance': {
       // What earlier steps give it, such as its subnet, has no price.
-      const { instanceType: type, root } = plan as PlanOf<'instance'>;
+      const { instanceType, tenancy, root } = plan as PlanOf<'instance'>;
+      const type = tenancy === undefined ? instanceType : `${instanceType} ${tenancy}`;
       return [
         { what: 'instance', type, monthly: hourly(prices.instances?.[type]) },
         volumeItem(root?.volume ?? {}, prices),
@@ -79,6 +81,12 @@ function itemsOf({ kind, plan }: PlannedStep, prices: RegionPrices): Item[] {
       return [volumeItem((plan as PlanOf<'data-volume'>).volume, prices)];
     case 'nat-gateway':
       return [{ what: 'NAT gateway', monthly: hourly(prices.natGateway) }];
+    case 'load-balancer': {
+      const addresses = (plan as PlanOf<'load-balancer'>).subnetIds.length * (prices.publicAddress ?? 0);
+      return [
+        { what: 'load balancer', monthly: hourly(prices.loadBalancer && prices.loadBalancer + addresses) },
+      ];
+    }
     case 'elastic-ip':
       return [{ what: 'Elastic IP', monthly: hourly(prices.publicAddress) }];
     case 'hosted-zone':

@@ -9,6 +9,9 @@ import { parseStored } from './stored.ts';
 /** Where user data puts the machine's configuration. */
 export const MACHINE_CONFIG_PATH = '/etc/zonewright/machine.json';
 
+/** Folders of /srv that may have disks of their own. */
+export const DISKS = ['data', 'scratch'] as const;
+
 /**
  * What a machine is told about itself and its zone: `machine.json`, written by user data. It holds no secret; what is
  * secret is made on the machine. What the machine can ask EC2 for (ids, addresses) is not in it.
@@ -27,6 +30,9 @@ const common = z.strictObject({
     .string()
     .regex(/^$|\/$/, 'nothing, or a prefix that ends with a slash')
     .default(''),
+  disks: z.array(z.enum(DISKS)).optional(),
+  /** Of a host that is not EC2: what an instance would ask for. */
+  host: z.strictObject({ id: z.string(), address: z.ipv4(), vpcCidrs: z.array(z.cidrv4()) }).optional(),
   cluster: z.strictObject({
     podCidr: z.cidrv4(),
     serviceCidr: z.cidrv4(),

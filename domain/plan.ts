@@ -36,6 +36,8 @@ export type PlannedStep = {
     /** Name tag, e.g. `zone03.prod.example.com-director`. */
     readonly name: string;
     readonly role?: string;
+    /** Beside those that say whose it is. */
+    readonly tags?: Readonly<Record<string, string>>;
     /** As a person reads it while it runs: "creating VPC 172.16.0.0/23". */
     readonly summary: string;
     /** True for what outlives the zone: adopted where it stands, left at destroy, e.g. delegation sets. */

@@ -16,7 +16,13 @@ export const READS: Readonly<Partial<Record<PolicyHost, readonly string[]>>> = {
 
 /** Beside what kinds declare: what acts and looks of the host call. */
 export const ALSO: Readonly<Record<PolicyHost, readonly string[]>> = {
-  aws: ['s3:ListBucket', 's3:GetObjectVersion'],
+  aws: [
+    's3:ListBucket',
+    's3:GetObjectVersion',
+    'iam:UntagRole',
+    'iam:UntagInstanceProfile',
+    'elasticloadbalancing:RemoveTags',
+  ],
   pki: ['s3:ListBucket'],
   keeper: ['s3:GetObject', 's3:PutObject', 's3:DeleteObjectVersion', 's3:ListBucket'],
   'zone-proxy': ['s3:GetObject', 's3:ListBucket'],

@@ -16,9 +16,12 @@ const volume = z.strictObject({
 
 const region = z
   .strictObject({
-    instances: z.record(z.string(), price).meta({ description: 'An hour, by instance type.' }),
+    instances: z
+      .record(z.string(), price)
+      .meta({ description: 'An hour, by instance type; "m6i.large dedicated" for that tenancy.' }),
     volumes: z.strictObject({ gp3: volume, io2: volume }).partial(),
     natGateway: price.meta({ description: 'An hour.' }),
+    loadBalancer: price.meta({ description: 'An hour of a network load balancer, without its addresses.' }),
     publicAddress: price.meta({ description: 'An hour of a public IPv4 address.' }),
     hostedZone: price.meta({ description: 'A month.' }),
   })

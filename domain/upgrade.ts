@@ -6,11 +6,18 @@ import type { ServicesSpec } from './services/spec.ts';
 import { ZonewrightError } from './errors.ts';
 import type { ZoneFacts } from './zone/facts.ts';
 import type { UserDataOf } from './zone/machine-steps.ts';
-import { mustBeActive, newManifest, type ManifestEntry, type ZoneManifest } from './zone/manifest.ts';
+import {
+  machineNames,
+  mustBeActive,
+  newManifest,
+  type ManifestEntry,
+  type ZoneManifest,
+} from './zone/manifest.ts';
 import { planZone, type ZonePlan } from './zone/plan.ts';
 import { type RecordSetSeen } from './zone/leading-records.ts';
 import { planPromotion } from './zone/promote.ts';
 import type { ZoneSpec } from './zone/spec.ts';
+import { dataVolumeStep } from './zone/slot-steps.ts';
 
 export interface UpgradeRequest {
   /** What the zone is to be that takes the place of the other. */
@@ -65,6 +72,7 @@ export function planUpgrade(
       'Conflict',
       `Cannot upgrade zone "${zone}" by itself: the new one needs a number of its own`,
     );
+  mustLoseNothing(manifest);
   const services = specsOf(ground);
   mustRun(next, spec, facts, services);
   const plan = {
@@ -74,6 +82,17 @@ export function planUpgrade(
     soakMs,
   };
   return { ...plan, hash: sha256Hex(canonicalJson({ upgrade: plan })) };
+}
+
+/** @throws {ZonewrightError} `Conflict` where the zone has data that would go with it, or hosts that the next would lack */
+function mustLoseNothing({ zone, made }: ZoneManifest): void {
+  const kept = made.filter(
+    ({ kind, step }) => kind === 'host' || step === dataVolumeStep(step.split('/')[1] ?? ''),
+  );
+  if (kept.length === 0) return;
+  const why = `nothing takes the data volumes and hosts along: ${machineNames({ made: kept }).join(', ')}`;
+  const how = 'create the next zone, move them, then promote it and destroy this one';
+  throw new ZonewrightError('Conflict', `Cannot upgrade zone "${zone}": ${why}; ${how}`);
 }
 
 /** Whoever has other groups of nodes, or no certificates, may not be able to run all. @throws {InvalidInput} */

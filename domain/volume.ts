@@ -35,4 +35,8 @@ export const etcdVolume = volume.meta({
   description:
     'A volume for etcd alone, which otherwise lies on the one that the machine boots from. It and the address of a director outlive its machine: "node replace" gives them to the next one.',
 });
+export const dataVolume = volume.meta({
+  description:
+    'A volume at /srv/data that outlives the machine: "node replace" gives it to the next one, "node remove" deletes it.',
+});
 export type Volume = z.output<typeof volume>;

@@ -1,25 +1,13 @@
-/**
- * IAM policies of the workers, made of what each kind of resource declares that it calls. An action goes to whatever the
- * first rule that knows it names; one that no rule knows is a fault of this table.
- */
-import { kinds, PKI_KINDS, resources, type Kind, ZONE_KINDS } from './resources/index.ts';
-import { boundaryArn } from './account-names.ts';
+/** IAM policies of the workers, made of what each kind of resource declares that it calls. */
 import { partitionOf } from './partitions.ts';
 import type { PolicyHost } from './policy-hosts.ts';
-import { ALSO, FOLDERS, READS } from './policy-needs.ts';
-import { SEALING_KEY, storeKeys } from './store-keys.ts';
+import { ALSO } from './policy-needs.ts';
+import { MACHINERY, reachOf, type PolicyPlace, type Reach } from './policy-reach.ts';
+import { kinds, PKI_KINDS, resources, type Kind, ZONE_KINDS } from './resources/index.ts';
+import { storeKeys } from './store-keys.ts';
+import { CLOUD_ROLES, cloudStatements } from './zone/cloud-roles.ts';
 
-/** Where the workers work. */
-export interface PolicyPlace {
-  readonly region: string;
-  readonly accountId: string;
-  readonly bucket: string;
-}
-
-interface Reach {
-  readonly Resource: readonly string[];
-  readonly Condition?: Readonly<Record<string, Readonly<Record<string, readonly string[] | string>>>>;
-}
+export type { PolicyPlace } from './policy-reach.ts';
 
 export interface PolicyStatement extends Reach {
   readonly Effect: 'Allow' | 'Deny';
@@ -44,7 +32,12 @@ export function workerPolicy(host: PolicyHost, place: PolicyPlace): Policy {
   }));
   return {
     Version: '2012-10-17',
-    Statement: [...allowed, storeKeys(place), ...(host === 'zone' ? [neverByMachines(place)] : [])],
+    Statement: [
+      ...allowed,
+      storeKeys(place),
+      ...(host === 'zone' ? [...cloudStatements(CLOUD_ROLES, place), neverByMachines(place)] : []),
+      ...(host === 'aws' ? [tagsAtCreation(place)] : []),
+    ],
   };
 }
 
@@ -62,109 +55,7 @@ const neverByMachines = ({ region, bucket }: PolicyPlace): PolicyStatement => ({
   ),
 });
 
-type Rule = readonly [actions: RegExp, reach: (place: PolicyPlace, host: PolicyHost) => Reach];
-
-const arn = (service: string, path: string) => (place: PolicyPlace) =>
-  `arn:${partitionOf(place.region)}:${service}:${path.replace('REGION', place.region).replace('ACCOUNT', place.accountId)}`;
-const to =
-  (...names: readonly ((place: PolicyPlace) => string)[]) =>
-  (place: PolicyPlace): Reach => ({ Resource: names.map((name) => name(place)) });
-/** Actions that AWS knows no resource for. */
-const ANYWHERE = (): Reach => ({ Resource: ['*'] });
-
-const ROLES = to(arn('iam', ':ACCOUNT:role/zonewright/*'));
-const MACHINERY = to(
-  arn('ec2', 'REGION:ACCOUNT:*/*'),
-  arn('ec2', 'REGION::image/*'),
-  arn('ec2', 'REGION::snapshot/*'),
-);
-const HOSTED = to(arn('route53', '::hostedzone/*'));
-const CHECKS = to(arn('route53', '::healthcheck/*'));
-const RECORD_TYPES = 'route53:ChangeResourceRecordSetsRecordTypes';
-const KEYS = to(arn('kms', 'REGION:ACCOUNT:key/*'));
-
-const below = ({ region, bucket }: PolicyPlace, folders: readonly string[]): Reach => ({
-  Resource: folders.map((folder) => `arn:${partitionOf(region)}:s3:::${bucket}/${folder}`),
+const tagsAtCreation = (place: PolicyPlace): PolicyStatement => ({
+  ...{ Effect: 'Allow', Action: ['ec2:CreateTags'], ...MACHINERY(place) },
+  Condition: { Null: { 'ec2:CreateAction': 'false' } },
 });
-
-const RULES: readonly Rule[] = [
-  [/^s3:ListBucket/, ({ region, bucket }) => ({ Resource: [`arn:${partitionOf(region)}:s3:::${bucket}`] })],
-  [/^s3:GetObject$/, (place, host) => below(place, [...FOLDERS[host], ...(READS[host] ?? [])])],
-  [/^s3:/, (place, host) => below(place, FOLDERS[host])],
-  [/^iam:(ListRoles|ListInstanceProfiles)$/, ANYWHERE],
-  // IAM knows no path of what is not there yet, and denies it to whoever may only look below one.
-  [/^iam:GetInstanceProfile$/, to(arn('iam', ':ACCOUNT:instance-profile/*'))],
-  [/^iam:(GetRole|GetRolePolicy|ListRoleTags)$/, to(arn('iam', ':ACCOUNT:role/*'))],
-  [/^iam:.*InstanceProfile/, to(arn('iam', ':ACCOUNT:instance-profile/zonewright/*'))],
-  [
-    /^iam:PassRole$/,
-    (place) => ({
-      ...ROLES(place),
-      Condition: { StringLike: { 'iam:PassedToService': 'ec2.amazonaws.com*' } },
-    }),
-  ],
-  [
-    /^iam:(CreateRole|PutRolePolicy)$/,
-    (place) => ({
-      ...ROLES(place),
-      Condition: { StringEquals: { 'iam:PermissionsBoundary': boundaryArn(place) } },
-    }),
-  ],
-  [/^iam:/, ROLES],
-  [/^ec2:Describe/, ANYWHERE],
-  [
-    /^ec2:(Create|Delete)Tags$/,
-    (place) => ({
-      ...MACHINERY(place),
-      Condition: { 'ForAllValues:StringLike': { 'aws:TagKeys': ['Name', 'zonewright:*'] } },
-    }),
-  ],
-  [
-    // What somebody else made is neither stopped nor removed.
-    /^ec2:(Terminate|Stop|Start|Reboot|Release|Deregister|Delete(?!Route$))/,
-    (place) => ({
-      ...MACHINERY(place),
-      Condition: { Null: { 'aws:ResourceTag/zonewright:operation': 'false' } },
-    }),
-  ],
-  [/^ec2:/, MACHINERY],
-  [/^route53:GetChange$/, to(arn('route53', '::change/*'))],
-  [/^route53:(Create|List(?!ResourceRecordSets|TagsForResource))/, ANYWHERE],
-  [
-    /^route53:ChangeResourceRecordSets$/,
-    (place, host) => ({
-      ...HOSTED(place),
-      ...(host === 'zone' ? { Condition: { 'ForAllValues:StringEquals': { [RECORD_TYPES]: ['TXT'] } } } : {}),
-    }),
-  ],
-  [/^route53:DeleteHealthCheck$/, CHECKS],
-  [
-    /^route53:(ListTags|ChangeTags)ForResource$/,
-    to(arn('route53', '::hostedzone/*'), arn('route53', '::healthcheck/*')),
-  ],
-  [/^route53:/, HOSTED],
-  // Registries of other accounts as well; a role names those that its zone may run images of.
-  [/^ecr:GetAuthorizationToken$/, ANYWHERE],
-  [/^ecr:/, to(arn('ecr', '*:*:repository/*'))],
-  [/^kms:(CreateKey|ListAliases)$/, ANYWHERE],
-  [/^kms:CreateAlias$/, to(arn('kms', `REGION:ACCOUNT:${SEALING_KEY}`), arn('kms', 'REGION:ACCOUNT:key/*'))],
-  [/^kms:TagResource$/, KEYS],
-  [
-    // One that was made twice, never that which seals.
-    /^kms:ScheduleKeyDeletion$/,
-    (place) => ({ ...KEYS(place), Condition: { Null: { 'kms:ResourceAliases': 'true' } } }),
-  ],
-  [
-    /^kms:/,
-    (place) => ({
-      ...KEYS(place),
-      Condition: { 'ForAnyValue:StringEquals': { 'kms:ResourceAliases': [SEALING_KEY] } },
-    }),
-  ],
-];
-
-function reachOf(action: string, host: PolicyHost, place: PolicyPlace): Reach {
-  const [, reach] = RULES.find(([actions]) => actions.test(action)) ?? [];
-  if (reach === undefined) throw new Error(`No rule says what "${action}" may touch`);
-  return reach(place, host);
-}

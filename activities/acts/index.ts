@@ -12,6 +12,7 @@ import { planStore } from '../cloud/stored-plan.ts';
 import { planActs, planMeans } from './plans.ts';
 import { servicesRecordActs } from './services-record.ts';
 import { storeActs } from './store.ts';
+import { tagActs } from './tags.ts';
 
 /** Activities that change something and have no undo: each needs the lease of its operation. */
 export const createActs = (clients: Clients, effects: Partial<Effects>, settings: ActivitySettings) => ({
@@ -25,4 +26,5 @@ export const createActs = (clients: Clients, effects: Partial<Effects>, settings
   ...planActs(planStore(clients.s3, settings.bucket), planMeans(clients, settings.bucket)),
   ...servicesRecordActs(clients),
   ...storeActs(clients, settings),
+  ...tagActs(clients, effects),
 });

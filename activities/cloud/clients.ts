@@ -1,4 +1,5 @@
 import { EC2Client } from '@aws-sdk/client-ec2';
+import { ElasticLoadBalancingV2Client } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { IAMClient } from '@aws-sdk/client-iam';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { Route53Client } from '@aws-sdk/client-route-53';
@@ -12,6 +13,7 @@ import { recorded } from './recording.ts';
 /** The real clients, built once by a worker. Effects name the ones they use: `Pick<Clients, 'ec2'>`. */
 export interface Clients {
   readonly ec2: EC2Client;
+  readonly elb: ElasticLoadBalancingV2Client;
   readonly iam: IAMClient;
   readonly kms: KMSClient;
   readonly route53: Route53Client;
@@ -48,6 +50,7 @@ export function connect({ requestTimeoutMs, listeners = [], ...options }: Connec
   };
   return {
     ec2: paced(ours(new EC2Client(config)), (request) => request),
+    elb: paced(ours(new ElasticLoadBalancingV2Client(config))),
     iam: paced(ours(new IAMClient(config))),
     kms: paced(ours(new KMSClient(config))),
     route53: paced(ours(new Route53Client(config))),

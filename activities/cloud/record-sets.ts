@@ -93,10 +93,13 @@ function batchesOf(changes: readonly Change[]): Change[][] {
   return batches;
 }
 
-type Planned = DnsRecord & Pick<PlanOf<'environment-names'>['records'][number], 'weighted'>;
+type Planned = DnsRecord &
+  Pick<PlanOf<'environment-names'>['records'][number], 'weighted'> & {
+    readonly aliasIn?: string | undefined;
+  };
 
 /** A planned record as Route 53 takes it. */
-export const recordSetOf = ({ weighted, ...record }: Planned): ResourceRecordSet => ({
+export const recordSetOf = ({ weighted, aliasIn, ...record }: Planned): ResourceRecordSet => ({
   Name: `${record.name}.`,
   Type: record.type,
   ...(weighted === undefined
@@ -105,8 +108,14 @@ export const recordSetOf = ({ weighted, ...record }: Planned): ResourceRecordSet
         ...{ SetIdentifier: weighted.identifier, Weight: weighted.weight },
         ...(weighted.healthCheckId === undefined ? {} : { HealthCheckId: weighted.healthCheckId }),
       }),
-  TTL: record.ttlSeconds,
-  ResourceRecords: record.values.map((Value) => ({ Value: valueText(record.type, Value) })),
+  ...(aliasIn === undefined
+    ? {
+        TTL: record.ttlSeconds,
+        ResourceRecords: record.values.map((Value) => ({ Value: valueText(record.type, Value) })),
+      }
+    : {
+        AliasTarget: { HostedZoneId: aliasIn, DNSName: `${record.values[0]}.`, EvaluateTargetHealth: false },
+      }),
 });
 
 /** Text records are quoted, in pieces of at most 255 characters. */
@@ -122,4 +131,6 @@ export const recordKey = (name: string | undefined, type: string | undefined): s
 
 /** Values without order, to compare by. */
 export const valuesOf = (set: ResourceRecordSet): string[] =>
-  (set.ResourceRecords ?? []).map(({ Value = '' }) => Value.replace(/\.$/, '')).toSorted();
+  (set.AliasTarget ? [{ Value: set.AliasTarget.DNSName }] : (set.ResourceRecords ?? []))
+    .map(({ Value = '' }) => Value.replace(/\.$/, ''))
+    .toSorted();

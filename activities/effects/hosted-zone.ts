@@ -16,8 +16,10 @@ import { orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { allPages, everything } from '../../domain/pages.ts';
 import { deleteAllRecords } from '../cloud/record-sets.ts';
-import { differences, given, inScope, leftoverOf, tagList } from '../cloud/tags.ts';
+import { differences, given, inScope, leftoverOf } from '../cloud/tags.ts';
 import type { Effect } from '../frame/effect-types.ts';
+import { batchesOf } from '../../domain/batches.ts';
+import type { Changes } from '../../domain/zone/tags.ts';
 
 type Ref = RefOf<'hosted-zone'>;
 
@@ -65,12 +67,7 @@ export function hostedZoneEffect({ route53 }: Pick<Clients, 'route53'>): Effect<
     },
 
     async complete(ref, _plan, { tags, signal }) {
-      const command = new ChangeTagsForResourceCommand({
-        ResourceType: 'hostedzone',
-        ResourceId: ref.id,
-        AddTags: tagList(tags),
-      });
-      await route53.send(command, { abortSignal: signal });
+      await tagHostedZone(route53, ref.id, tags, signal);
       return ref;
     },
 
@@ -120,3 +117,22 @@ const tagsInComment = (comment = ''): Record<string, string> =>
 const idOf = (zone: HostedZone): string => given(zone.Id, 'Id').split('/').at(-1) ?? '';
 const serversOf = (names: readonly string[] = []): string[] =>
   names.map((name) => name.replace(/\.$/, '')).toSorted();
+
+/** Ten at a time: https://docs.aws.amazon.com/Route53/latest/APIReference/API_ChangeTagsForResource.html */
+export async function tagHostedZone(
+  route53: Clients['route53'],
+  ResourceId: string,
+  tags: Changes,
+  abortSignal: AbortSignal,
+): Promise<void> {
+  for (const some of batchesOf(Object.entries(tags), 10)) {
+    const AddTags = some.flatMap(([Key, Value]) => (Value === null ? [] : [{ Key, Value }]));
+    const RemoveTagKeys = some.flatMap(([key, value]) => (value === null ? [key] : []));
+    const command = new ChangeTagsForResourceCommand({
+      ...{ ResourceType: 'hostedzone', ResourceId },
+      ...(AddTags.length === 0 ? {} : { AddTags }),
+      ...(RemoveTagKeys.length === 0 ? {} : { RemoveTagKeys }),
+    });
+    await route53.send(command, { abortSignal });
+  }
+}

@@ -95,6 +95,7 @@ const hasRun = (plan: Plan, instance: Instance): boolean =>
 const runRequest = (plan: Plan, userData: string, { tags, token }: EffectContext) => ({
   ImageId: plan.imageId,
   InstanceType: plan.instanceType as never,
+  ...(plan.tenancy && { Placement: { Tenancy: plan.tenancy } }),
   MinCount: 1,
   MaxCount: 1,
   ClientToken: token,
@@ -132,6 +133,7 @@ const comparedTo = (plan: Plan, instance: Instance) =>
   ({
     image: [instance.ImageId, plan.imageId],
     type: [instance.InstanceType, plan.instanceType],
+    tenancy: [plan.tenancy && instance.Placement?.Tenancy, plan.tenancy],
     subnet: [instance.SubnetId, plan.subnetId],
     address: [plan.privateIp && instance.PrivateIpAddress, plan.privateIp],
     'security groups': [

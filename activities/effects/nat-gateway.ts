@@ -40,6 +40,7 @@ export function natGatewayEffect({
       const command = new CreateNatGatewayCommand({
         SubnetId: plan.subnetId,
         AllocationId: plan.allocationId,
+        PrivateIpAddress: plan.privateIp,
         ClientToken: token,
         TagSpecifications: tagAtCreation(tags, 'natgateway'),
       });

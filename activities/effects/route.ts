@@ -20,7 +20,7 @@ export const routeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'
     const routes = answer?.RouteTables?.[0]?.Routes ?? [];
     const route = routes.find(({ DestinationCidrBlock }) => DestinationCidrBlock === plan.destination);
     if (!route) return [];
-    const mismatch = differences({ target: [targetOf(route), plannedTarget(plan)] });
+    const mismatch = differences({ target: [targetOf(route), Object.values(plan.target)[0]] });
     return [{ ref: refOf(plan), owned: mismatch.length === 0, attempt: 0, mismatch }];
   },
 
@@ -30,6 +30,8 @@ export const routeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'
       RouteTableId: plan.routeTableId,
       DestinationCidrBlock: plan.destination,
       ...('internetGatewayId' in target ? { GatewayId: target.internetGatewayId } : {}),
+      ...('vpnGatewayId' in target ? { GatewayId: target.vpnGatewayId } : {}),
+      ...('transitGatewayId' in target ? { TransitGatewayId: target.transitGatewayId } : {}),
       ...('natGatewayId' in target ? { NatGatewayId: target.natGatewayId } : {}),
       ...('networkInterfaceId' in target ? { NetworkInterfaceId: target.networkInterfaceId } : {}),
     });
@@ -53,11 +55,4 @@ const refOf = (plan: Plan) => ({ id: `${plan.routeTableId}/${plan.destination}` 
 
 /** A route to an instance's interface names both; the interface decides. */
 const targetOf = (route: Route): string | undefined =>
-  route.NatGatewayId ?? route.NetworkInterfaceId ?? route.GatewayId;
-
-const plannedTarget = ({ target }: Plan): string =>
-  'internetGatewayId' in target
-    ? target.internetGatewayId
-    : 'natGatewayId' in target
-      ? target.natGatewayId
-      : target.networkInterfaceId;
+  route.NatGatewayId ?? route.NetworkInterfaceId ?? route.TransitGatewayId ?? route.GatewayId;

@@ -1,4 +1,10 @@
-import { CreateSubnetCommand, DeleteSubnetCommand, paginateDescribeSubnets } from '@aws-sdk/client-ec2';
+import {
+  CreateSubnetCidrReservationCommand,
+  CreateSubnetCommand,
+  DeleteSubnetCommand,
+  GetSubnetCidrReservationsCommand,
+  paginateDescribeSubnets,
+} from '@aws-sdk/client-ec2';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { everything } from '../../domain/pages.ts';
 import { deleteNamingBlockers } from '../cloud/blockers.ts';
@@ -32,6 +38,21 @@ export const subnetEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<PlanOf<'subn
     });
     const { Subnet } = await ec2.send(command, { abortSignal: signal });
     return { id: given(Subnet?.SubnetId, 'SubnetId') };
+  },
+
+  async complete(ref, { reserved }, { signal: abortSignal }) {
+    if (reserved === undefined) return ref;
+    const SubnetId = ref.id;
+    const { SubnetIpv4CidrReservations: there = [] } = await ec2.send(
+      new GetSubnetCidrReservationsCommand({ SubnetId }),
+      { abortSignal },
+    );
+    for (const Cidr of reserved.filter((one) => !there.some((each) => each.Cidr === one)))
+      await ec2.send(
+        new CreateSubnetCidrReservationCommand({ SubnetId, Cidr, ReservationType: 'explicit' }),
+        { abortSignal },
+      );
+    return ref;
   },
 
   async remove(ref, _plan, { signal }) {

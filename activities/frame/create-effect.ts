@@ -26,7 +26,11 @@ export async function createOnce<K extends Kind>(
   const look = () => adopt(kind, effect, input, plan, context);
   // A request that was sent takes effect all the same: on an abort its answer is awaited, so that its undo finds what
   // it made. The time-out of requests bounds that.
-  const making = { ...context, signal: new AbortController().signal };
+  const making = {
+    ...context,
+    tags: { ...input.tags, ...context.tags },
+    signal: new AbortController().signal,
+  };
   const made =
     (await whatIsThere(kind, settings, look)) ??
     (await agreed(kind, settings, () => createNew(effect, plan, making, look), isSeenSoon(kind, settings)));

@@ -52,6 +52,8 @@ export type Effects = { readonly [K in Kind]: Effect<PlanOf<K>, RefOf<K>> };
 export interface EffectInput<K extends Kind = Kind> {
   readonly owner: Owner;
   readonly plan: PlanOf<K>;
+  /** To create it with, beside those of its owner. */
+  readonly tags?: Readonly<Record<string, string>>;
   /** What an earlier run of this step returned: it wins over whatever else is found. */
   readonly known?: RefOf<K>;
   /** True for the undo of a step whose do was given up before it answered: what it asked for may still appear. */

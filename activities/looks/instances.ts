@@ -5,6 +5,7 @@ import { orAbsent } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
 import type { EffectSettings } from '../frame/effect-types.ts';
 import { asActivity } from '../frame/failures.ts';
+import { isHost } from '../../domain/zone/hosts.ts';
 
 export interface InstanceState {
   readonly instanceId: string;
@@ -33,6 +34,8 @@ export const instanceLooks = ({ ec2 }: Pick<Clients, 'ec2'>, { pollMs }: Pick<Ef
 
   /** The state of an instance at this moment; one that EC2 has forgotten is `terminated`. */
   'instance.look': asActivity('look at instance', async ({ instanceId }: { readonly instanceId: string }) => {
+    // Nobody can say for sure that it is off.
+    if (isHost(instanceId)) return { state: 'running' as const };
     const abortSignal = Context.current().cancellationSignal;
     const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
     const answer = await orAbsent(ec2.send(command, { abortSignal }));

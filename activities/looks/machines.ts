@@ -8,13 +8,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { everything } from '../../domain/pages.ts';
 import { instanceStep } from '../../domain/zone/machine-steps.ts';
 import { machineNames, manifestKey, refsOf } from '../../domain/zone/manifest.ts';
-import { etcdVolumeStep } from '../../domain/zone/slot-steps.ts';
+import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/slot-steps.ts';
 import { directorsOf, knownOf, NO_MACHINE, type MachinesSeen } from '../../domain/zone/witnesses.ts';
-import { batchesOf } from '../../domain/batches.ts';
+import { batchesOf, FILTER_VALUES } from '../../domain/batches.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { readManifest } from '../cloud/manifests.ts';
 import type { EffectSettings } from '../frame/effect-types.ts';
 import { asActivity } from '../frame/failures.ts';
+import { isHost } from '../../domain/zone/hosts.ts';
 
 export interface MachinesWatched {
   readonly bucket: string;
@@ -42,16 +43,18 @@ export const machineLooks = (
     const refs = refsOf(manifest.made);
     const machines = machineNames(manifest).flatMap((machine) => {
       const id = refs.get(instanceStep(machine))?.id;
+      // Nothing here can switch one off, or get another.
+      if (isHost(id)) return [];
       if (id !== undefined) return [{ machine, instanceId: id }];
-      // The slot of a director outlives its machine, and may wait for the next one.
-      return refs.has(etcdVolumeStep(machine)) ? [{ machine, instanceId: machine, state: NO_MACHINE }] : [];
+      // A slot with data outlives its machine, and may wait for the next one.
+      return [etcdVolumeStep, dataVolumeStep].some((step) => refs.has(step(machine)))
+        ? [{ machine, instanceId: machine, state: NO_MACHINE }]
+        : [];
     });
-    // By a filter: an id that EC2 has forgotten would fail the whole request.
-    const Filters = [{ Name: 'instance-id', Values: machines.map(({ instanceId }) => instanceId) }];
-    const pages = paginateDescribeInstances({ client: ec2 }, { Filters }, { abortSignal });
-    const found = await everything(pages, ({ Reservations }) => Reservations);
-    const states = new Map(
-      found.flatMap(({ Instances = [] }) => Instances.map((one) => [one.InstanceId, one.State?.Name])),
+    const states = await statesOf(
+      ec2,
+      machines.map(({ instanceId }) => instanceId),
+      abortSignal,
     );
     const seen = machines.map((one) => ({ state: states.get(one.instanceId) ?? 'terminated', ...one }));
     const running = seen.filter(({ state }) => state === 'running').map(({ instanceId }) => instanceId);
@@ -102,4 +105,18 @@ async function impairedOf(
     .flatMap(({ InstanceStatuses = [] }) => InstanceStatuses)
     .filter((one) => [one.InstanceStatus?.Status, one.SystemStatus?.Status].includes('impaired'))
     .flatMap(({ InstanceId }) => InstanceId ?? []);
+}
+
+/** By a filter: an id that EC2 has forgotten would fail the whole request. */
+async function statesOf(client: EC2Client, ids: readonly string[], abortSignal: AbortSignal) {
+  const answers = batchesOf(ids, FILTER_VALUES).map((Values) => {
+    const pages = paginateDescribeInstances(
+      { client },
+      { Filters: [{ Name: 'instance-id', Values }] },
+      { abortSignal },
+    );
+    return everything(pages, ({ Reservations }) => Reservations);
+  });
+  const found = (await Promise.all(answers)).flat().flatMap(({ Instances = [] }) => Instances);
+  return new Map(found.map((one) => [one.InstanceId, one.State?.Name]));
 }

@@ -1,6 +1,7 @@
 import { DescribeInstancesCommand } from '@aws-sdk/client-ec2';
 import { isDeepStrictEqual } from 'node:util';
 import { ZonewrightError } from '../../domain/errors.ts';
+import { hostsFact } from '../../domain/machines/host-relay.ts';
 import { monitoringFact } from '../../domain/machines/monitoring.ts';
 import type { MachineFacts } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
@@ -12,6 +13,8 @@ import { certificatesStep, instanceStep } from '../../domain/zone/machine-steps.
 import { manifestKey, refsOf, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { mustReadManifest } from '../cloud/manifests.ts';
+import { isHost } from '../../domain/zone/hosts.ts';
+import { mustRef } from '../../domain/plan.ts';
 
 type Plan = PlanOf<'machine-certificates'>;
 
@@ -34,6 +37,8 @@ export async function mustBeMachine(
   const { roleId, authorities, role, facts } = plan;
   if (!isDeepStrictEqual({ roleId, authorities, role, facts }, known))
     throw foreign(plan, `the manifest of zone "${zone}" knows it otherwise`);
+  // Only who has come with its token, from its address, can have asked.
+  if (isHost(plan.instanceId) && role === 'worker') return;
   const command = new DescribeInstancesCommand({ InstanceIds: [plan.instanceId] });
   const { Reservations = [] } = await ec2.send(command, { abortSignal: signal });
   const instance = Reservations[0]?.Instances?.[0];
@@ -54,7 +59,10 @@ function knownOf({ zone, domain, spec, made }: ZoneManifest, step: string, plan:
   if (machine === undefined || step !== certificatesStep(name) || instanceId !== plan.instanceId)
     throw foreign(plan, `in the manifest of zone "${zone}" it is not that of step "${step}"`);
   const { role, slot } = machine;
-  const { privateIp } = placeMachine(spec, role, slot);
+  const privateIp =
+    isHost(instanceId) && role === 'worker'
+      ? mustRef(refs, instanceStep(name), 'privateIp')
+      : placeMachine(spec, role, slot).privateIp;
   const { serviceCidr } = spec.kubernetes;
   return {
     roleId: refs.get(roleStep(role))?.id,
@@ -69,6 +77,7 @@ function knownOf({ zone, domain, spec, made }: ZoneManifest, step: string, plan:
       privateIp,
       serviceCidr,
       ...monitoringFact(spec),
+      ...hostsFact(spec),
     } satisfies MachineFacts,
   };
 }

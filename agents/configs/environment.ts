@@ -2,6 +2,7 @@ import { memberName, type MachineConfig } from '../../domain/machine-config.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import type { MachineFile } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
+import { isHost } from '../../domain/zone/hosts.ts';
 
 /** Variables of the image's units, from instance metadata. */
 export const nodeEnvironment = (config: MachineConfig, facts: NodeFacts): MachineFile =>
@@ -36,7 +37,7 @@ export const clusterEnvironment = ({ zone, environment, role, slot, cluster }: M
 
 /** How Kubernetes knows that a Node is this instance, and not one that had its name before. */
 export const providerId = ({ availabilityZone, instanceId }: NodeFacts): string =>
-  `aws:///${availabilityZone}/${instanceId}`;
+  `${isHost(instanceId) ? 'zonewright' : 'aws'}:///${availabilityZone}/${instanceId}`;
 
 function environmentFile(path: string, variables: Readonly<Record<string, string>>): MachineFile {
   const lines = Object.entries(variables).map(([name, value]) => {

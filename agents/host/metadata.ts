@@ -1,4 +1,7 @@
-/** What a machine asks EC2 about itself, over IMDSv2. */
+import type { MachineConfig } from '../../domain/machine-config.ts';
+import { OUTSIDE } from '../../domain/zone/hosts.ts';
+
+/** What a machine asks EC2 about itself, over IMDSv2; a host is told. */
 export interface NodeFacts {
   readonly instanceId: string;
   readonly instanceType: string;
@@ -16,7 +19,15 @@ const TIMEOUT_MS = 30_000;
 const base = (): string => process.env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] ?? 'http://169.254.169.254';
 
 /** @throws {Error} when the service does not answer as EC2's does */
-export async function readNodeFacts(): Promise<NodeFacts> {
+export async function readNodeFacts({
+  host,
+  region,
+}: Pick<MachineConfig, 'host' | 'region'>): Promise<NodeFacts> {
+  if (host === undefined) return askMetadata();
+  return { ...OUTSIDE, instanceId: host.id, privateIp: host.address, region, vpcCidrs: host.vpcCidrs };
+}
+
+async function askMetadata(): Promise<NodeFacts> {
   const token = await ask('PUT', '/latest/api/token', { 'x-aws-ec2-metadata-token-ttl-seconds': '300' });
   const get = (path: string) =>
     ask('GET', `/latest/meta-data/${path}`, { 'x-aws-ec2-metadata-token': token });

@@ -27,7 +27,8 @@ export interface Fetched {
 /** The machine's own prefix of the zone store: all that its role opens to it. */
 export interface MachineStore {
   readonly keys: ReturnType<typeof machineKeys>;
-  put(key: string, text: string): Promise<void>;
+  /** With `ifNew` S3 refuses where there is one. */
+  put(key: string, text: string, condition?: { readonly ifNew: true }): Promise<void>;
   /** Encrypted by S3 with the key that seals secrets of zones: who reads it must be let to use that, too. */
   putSealed(key: string, text: string): Promise<void>;
   /** Nothing where there is nothing. */
@@ -47,8 +48,10 @@ export async function openMachineStore({ region, bucket, storePrefix }: Place): 
   const s3 = new S3Client({ region, forcePathStyle, credentials: sts.config.credentials });
   return {
     keys: machineKeys(UserId, storePrefix),
-    async put(key, text) {
-      await s3.send(new PutObjectCommand({ Bucket: bucket, Key: key, Body: text }));
+    async put(key, text, condition) {
+      await s3.send(
+        new PutObjectCommand({ Bucket: bucket, Key: key, Body: text, IfNoneMatch: condition && '*' }),
+      );
     },
     async putSealed(key, text) {
       const sealed = { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: SEALING_KEY } as const;

@@ -3,6 +3,7 @@ import { OWN_NODE } from '../../domain/discovery/names.ts';
 import { MACHINE_CONFIG_PATH, parseMachineConfig, type MachineConfig } from '../../domain/machine-config.ts';
 import { authorityProfile, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorities.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
+import { hostsFact } from '../../domain/machines/host-relay.ts';
 import { monitoringFact } from '../../domain/machines/monitoring.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { configFiles } from '../configs/index.ts';
@@ -13,7 +14,8 @@ import type { MachineStore } from '../host/store.ts';
 import type { Systemd } from '../host/systemd.ts';
 import { type Renewed, nextRenewal, ensureServiceAccountKey, installCertificates } from './certificates.ts';
 import type { JoinMachine } from './machine.ts';
-import { mountEtcdVolume, restoreEtcd } from './restore.ts';
+import { mountDisks } from './disks.ts';
+import { restoreEtcd } from './restore.ts';
 import { EARLY, probe, probesOf, readingOnce, unitsOf } from './units.ts';
 
 /**
@@ -26,11 +28,11 @@ export async function joinZone(machine: JoinMachine): Promise<void> {
   const early = EARLY[config.role];
   if (early) await machine.systemd.start(early);
   await report.enter('metadata');
-  const facts = await machine.readFacts();
+  const facts = await machine.readFacts(config);
   const store = await machine.openStore(config);
   await report.openTo(store);
   await report.enter('hostname');
-  setHostname(files, nodeName({ instanceId: facts.instanceId, role: config.role }), facts.privateIp);
+  setHostname(files, config, facts);
   const renewed = await obtainCertificates(machine, config, facts, store);
   const profiles = profilesOf(config, facts);
   noteEnds(files, 'join', profiles);
@@ -40,7 +42,7 @@ export async function joinZone(machine: JoinMachine): Promise<void> {
   const changed = configFiles({ config, facts, profiles, read: (path) => files.read(path) }).map((file) =>
     files.write(file),
   );
-  await mountEtcdVolume(machine, config);
+  await mountDisks(machine, config);
   await restoreEtcd(machine, config, facts, store);
   await report.enter('units');
   await startUnits(machine.systemd, config, renewed, changed.includes(true));
@@ -59,6 +61,7 @@ const profilesOf = (config: MachineConfig, facts: NodeFacts) =>
     privateIp: facts.privateIp,
     serviceCidr: config.cluster.serviceCidr,
     ...monitoringFact(config),
+    ...hostsFact(config),
   });
 
 /** After so many looks without an answer it is asked again. */
@@ -93,13 +96,18 @@ async function obtainCertificates(
 
 const HOSTS_MARK = '# zonewright';
 
-function setHostname(files: MachineFiles, name: string, privateIp: string): void {
+function setHostname(
+  files: MachineFiles,
+  { role, slot }: MachineConfig,
+  { instanceId, privateIp }: NodeFacts,
+): void {
+  const name = `${instanceId}.${role}-${slot}.zone.local`;
   files.write({ path: '/etc/hostname', text: `${name}\n` });
   files.writeInPlace('/proc/sys/kernel/hostname', name);
   const others = (files.read('/etc/hosts') ?? '127.0.0.1 localhost\n')
     .split('\n')
     .filter((line) => line !== '' && !line.endsWith(HOSTS_MARK));
-  const line = `${privateIp} ${name} ${OWN_NODE}.zone.local ${HOSTS_MARK}`;
+  const line = `${privateIp} ${name} ${nodeName({ instanceId, role })} ${OWN_NODE}.zone.local ${HOSTS_MARK}`;
   files.write({ path: '/etc/hosts', text: `${[...others, line].join('\n')}\n` });
 }
 

@@ -10,7 +10,7 @@ export interface JoinMachine {
   readonly files: MachineFiles;
   readonly systemd: Systemd;
   readonly report: JoinReport;
-  readonly readFacts: () => Promise<NodeFacts>;
+  readonly readFacts: (config: MachineConfig) => Promise<NodeFacts>;
   readonly openStore: (config: MachineConfig) => Promise<MachineStore>;
   readonly pollMs: number;
   /** How long units may take to be healthy before the join starts over. */

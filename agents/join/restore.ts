@@ -14,26 +14,6 @@ const DATA = `${FOLDER}/member`;
 const SNAPSHOT = `${FOLDER}/restore.db`;
 const DRAFT = `${FOLDER}/restored`;
 
-const VOLUME_UNIT = 'zonewright-etcd-volume.service';
-/** That this is there has the unit mount the volume, at later boots by itself. */
-const VOLUME_MARK = '/etc/zonewright/etcd-volume';
-
-/** Waits for the volume that the machine has for etcd, where it has one: what is in its folder is known only then. */
-export async function mountEtcdVolume(
-  { files, systemd, report, pollMs }: JoinMachine,
-  config: MachineConfig,
-): Promise<void> {
-  if (config.cluster.etcd.ownVolume !== true) return;
-  files.write({ path: VOLUME_MARK, text: '' });
-  await systemd.start([VOLUME_UNIT]);
-  for (;;) {
-    const [state] = await systemd.states([VOLUME_UNIT]);
-    if (state === 'active') return;
-    await report.detail(`waiting for the volume of etcd: ${VOLUME_UNIT} is ${state}`);
-    await sleep(pollMs);
-  }
-}
-
 /**
  * Makes the data of a first etcd member from a snapshot that is put into the machine's prefix, before etcd starts.
  * Does nothing where the member has begun: a machine that boots again goes on with what it has.

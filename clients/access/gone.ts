@@ -17,7 +17,11 @@ export async function instanceGone(
   name: string,
 ): Promise<string | undefined> {
   const { zone, spec } = manifest;
-  if (machinesOf(manifest).some((one) => [one.machine, one.instanceId, one.node].includes(name)))
+  if (
+    machinesOf(manifest).some((one) =>
+      [one.machine, one.instanceId, one.node, `${one.instanceId}.${one.machine}.zone.local`].includes(name),
+    )
+  )
     return undefined;
   const [id = await lastRemoved(context, zone, name)] = /^i-[0-9a-f]+/.exec(name) ?? [];
   // It says which there are.

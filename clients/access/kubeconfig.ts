@@ -29,7 +29,7 @@ export const ownFile = (domain: string): string => join(configHome(), 'kubeconfi
 export function withZone(
   config: Kubeconfig,
   domain: string,
-  port: number,
+  server: string,
   { person, authority, certificate, privateKey }: Entry,
 ): object {
   const user = `${person}@${domain}`;
@@ -38,7 +38,7 @@ export function withZone(
     ...(list ?? []).filter(({ name }) => name !== one.name),
     one,
   ];
-  const cluster = { server: `https://127.0.0.1:${port}`, 'certificate-authority-data': base64(authority) };
+  const cluster = { server, 'certificate-authority-data': base64(authority) };
   const pair = { 'client-certificate-data': base64(certificate), 'client-key-data': base64(privateKey) };
   return {
     ...{ apiVersion: 'v1', kind: 'Config' },

@@ -32,7 +32,7 @@ export async function openTunnel(way: Way, there: number | undefined, here = api
   while (!state.isOver && !(await isOpen(here))) await Promise.race([ended, sleep(LOOK_MS)]);
   if (state.isOver) throw new ClientError(EXIT.failed, `Cannot open a tunnel to "${machine.machine}"`);
   const file = join(folder, 'kubeconfig');
-  writeKubeconfig(file, withZone({}, manifest.domain, here, entry));
+  writeKubeconfig(file, withZone({}, manifest.domain, `https://127.0.0.1:${here}`, entry));
   const env = { ...process.env, KUBECONFIG: file };
   return { address: `127.0.0.1:${here}`, env, ended, close: () => child.kill() };
 }

@@ -1,5 +1,6 @@
 /** `zonewright node`: join machines to a zone, look at them, label, replace and remove them. */
 import type { Command } from 'commander';
+import type { ScriptWish } from '../requests/join-script.ts';
 import type { JoinWish } from '../requests/node-join.ts';
 import type { RemoveWish } from '../requests/node-remove.ts';
 import type { ReplaceWish } from '../requests/node-replace.ts';
@@ -24,6 +25,20 @@ export function addNodeCommands(program: Command): void {
       .description('join machines to a zone'),
     async (sources, zone: string, wish: JoinWish) =>
       (await import('../requests/node-join.ts')).prepareNodeJoins(sources, zone, wish),
+  );
+
+  startsOperation(
+    node
+      .command('join-script')
+      .argument('<zone>', 'e.g. zone03; created with "hosts"')
+      .requiredOption('--address <address>', 'of the host')
+      .requiredOption('--via <id>', 'gateway or interface by which the VPC reaches it: tgw-…, vgw-…, eni-…')
+      .option('--out <folder>', 'for the script; join-<zone>-<machine> without it')
+      .option('--expires <duration>', 'how long its token is good; 30m without it', parseDuration)
+      .option('--machine <name>', 'which slot, e.g. worker-2; the lowest free one without it')
+      .description('write a script that joins a host which is not EC2, and wait for it'),
+    async (sources, zone: string, wish: ScriptWish) =>
+      (await import('../requests/join-script.ts')).prepareJoinScript(sources, zone, wish),
   );
 
   node

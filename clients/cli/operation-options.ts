@@ -7,6 +7,8 @@ import { START_OPTIONS } from '../requests/start-options.ts';
 export interface StartOptions {
   readonly detach?: boolean;
   readonly wait?: number;
+  /** Of verbs whose plans have a picture: that instead, and nothing is started. */
+  readonly svg?: true | undefined;
   readonly plan?: boolean;
   readonly yes?: boolean;
   /** Not now, but at this interval; only where a schedule may start it. */

@@ -26,6 +26,10 @@ export async function perform(
     const wish: Wish = { output, sources, asker, options };
     const requests = [await prepare(sources)].flat();
     const [only, ...others] = requests;
+    if (options.svg && only?.picture) {
+      output.result({ ...only.document, format: 'plan/1' }, only.picture());
+      return EXIT.done;
+    }
     if (options.plan === true) return showPlans(output, requests);
     if (only === undefined || others.length > 0) return performAll(wish, requests);
     if (options.every !== undefined) return schedule(wish, only, options.every);

@@ -13,6 +13,7 @@ import { addMetricsCommands } from './metrics.ts';
 import { addNodeCommands } from './node.ts';
 import { addNotifyCommands } from './notify.ts';
 import { addOpCommands } from './op.ts';
+import { addPkiCommands } from './pki.ts';
 import { commandsOf } from './run.ts';
 import { addSandboxCommands } from './sandbox.ts';
 import { addSecretCommands } from './secret.ts';
@@ -31,6 +32,7 @@ const NOUNS = [
   addEtcdCommands,
   addServiceCommands,
   addSecretCommands,
+  addPkiCommands,
   addNodeCommands,
   addOpCommands,
   addSlackCommands,

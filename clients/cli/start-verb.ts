@@ -14,7 +14,7 @@ export const startsOperation = <A extends readonly unknown[]>(
 export const plansOperation = <A extends readonly unknown[]>(
   command: Command,
   prepare: Prepare<A>,
-): Command => performs(command, prepare, () => ({ plan: true }));
+): Command => performs(command, prepare, (args) => ({ plan: true, svg: (args.at(-1) as StartOptions).svg }));
 
 const performs = <A extends readonly unknown[]>(
   command: Command,

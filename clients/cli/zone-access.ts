@@ -48,13 +48,25 @@ async function kubeconfig(output: Output, zone: string, { merge }: { merge?: tru
   const there = merge ? config.readKubeconfig(file) : {};
   const entry = await enter(manifest.zone);
   const port = config.apiPort(manifest);
-  config.writeKubeconfig(file, config.withZone(there, domain, port, entry));
+  const { api } = manifest.spec;
+  const server = api === undefined ? `https://127.0.0.1:${port}` : `https://director.${domain}:6443`;
+  config.writeKubeconfig(file, config.withZone(there, domain, server, entry));
   const { person, may, expiresAt } = entry;
   output.result(
-    { format: 'kubeconfig/1', zone: manifest.zone, file, context: domain, person, may, expiresAt, port },
+    {
+      format: 'kubeconfig/1',
+      zone: manifest.zone,
+      file,
+      context: domain,
+      person,
+      may,
+      expiresAt,
+      port,
+      server,
+    },
     [
       `${file}: ${person}, ${may}, until ${expiresAt.slice(11, 16)} UTC`,
-      `good while "zonewright zone tunnel ${manifest.zone}" runs`,
+      api ? `good from ${api.from.join(', ')}` : `good while "zonewright zone tunnel ${manifest.zone}" runs`,
     ].join('\n'),
   );
 }

@@ -1,8 +1,6 @@
 /** `zonewright zone`: plan, create, look at and destroy zones. */
 import type { Command } from 'commander';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { table, verb } from '../terminal/output.ts';
-import type { Output } from '../terminal/output.ts';
+import { verb } from '../terminal/output.ts';
 import { percent } from './numbers.ts';
 import type { Prepare } from './perform.ts';
 import { plansOperation, startsOperation } from './start-verb.ts';
@@ -14,6 +12,7 @@ import { addUpgradeCommand } from './zone-upgrade.ts';
 import { addAdoptCommand } from './zone-adopt.ts';
 import { addHealthCommands } from './zone-health.ts';
 import { addWatchCommand } from './zone-watch.ts';
+import { listZones } from './zone-list.ts';
 
 const FILE = 'a zone file, e.g. examples/zone.yaml';
 
@@ -27,6 +26,7 @@ export function addZoneCommands(program: Command): void {
     zone
       .command('plan')
       .argument('<file>', FILE)
+      .option('--svg', 'a picture of it instead')
       .description('say what a zone would be made of; change nothing'),
     create,
   );
@@ -43,7 +43,7 @@ export function addZoneCommands(program: Command): void {
     .command('list')
     .option('--all', 'also destroyed ones')
     .description('zones of the environment')
-    .action(verb(list));
+    .action(verb(listZones));
 
   zone
     .command('show')
@@ -61,12 +61,13 @@ export function addZoneCommands(program: Command): void {
     zone
       .command('update')
       .argument('<file>', FILE)
+      .option('--svg', 'a picture of its plan; changes nothing')
       .option(
         '--image',
         'also to the image that its recipe makes now; otherwise the zone keeps the one it has',
       )
       .description(
-        'bring machines and ports of a zone to what its file says; --plan names what would change',
+        'bring machines, ports, labels and tags of a zone to what its file says; --plan names what would change',
       ),
     async (sources, file: string, wish: { readonly image?: true }) =>
       (await import('../requests/update-zone.ts')).prepareUpdateZone(sources, file, wish),
@@ -108,48 +109,3 @@ export function addZoneCommands(program: Command): void {
   addAccessCommands(zone);
   addZoneLogs(zone);
 }
-
-async function list(output: Output, { all }: { all?: boolean }): Promise<void> {
-  const { loadContext } = await import('../../connections/contexts.ts');
-  const { withAws } = await import('../../connections/aws.ts');
-  const { listManifests } = await import('../zones/manifests.ts');
-  const { readEnvironment } = await import('../zones/environment.ts');
-  const context = loadContext();
-  const { bucket } = context.store;
-  const [manifests, record] = await withAws(context, (aws) =>
-    Promise.all([listManifests(aws, bucket), readEnvironment(aws, bucket)]),
-  );
-  const zones = manifests
-    .filter(({ state }) => all === true || state !== 'destroyed')
-    .map((manifest) => ({ ...summary(manifest), promoted: manifest.zone === record?.promoted }));
-  const rows = zones.map(({ zone, domain, state, promoted, imageId, parts, updatedAt }) => [
-    zone,
-    domain,
-    [state, ...leadingWords(promoted, record?.shares?.[zone])].join(', '),
-    imageId,
-    String(parts),
-    updatedAt.slice(0, 19),
-  ]);
-  const head = ['zone', 'domain', 'state', 'image', 'parts', 'changed (UTC)'];
-  output.result(
-    { format: 'zones/1', zones },
-    rows.length > 0 ? table(head, rows) : 'No zone; "zonewright zone create" makes one',
-  );
-}
-
-const leadingWords = (promoted: boolean, share: number | undefined): string[] =>
-  share === undefined ? (promoted ? ['promoted'] : []) : [`promoted for ${share} %`];
-
-const summary = (manifest: ZoneManifest) => {
-  const { zone, domain, state, imageId, made, createdAt, updatedAt, operation } = manifest;
-  return {
-    zone,
-    domain,
-    state,
-    imageId,
-    parts: made.length,
-    createdAt,
-    updatedAt,
-    operation: operation ?? null,
-  };
-};

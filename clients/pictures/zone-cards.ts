@@ -12,7 +12,9 @@ export function cardsIn(addresses: ZoneAddresses, overview: ZoneOverview): Map<S
     const named = machineNamed(machine.machine);
     if (named === undefined) continue;
     const { subnet, privateIp } = slotAddress(addresses, named.role, named.slot);
-    const about = [privateIp, machine.instanceId, machine.instanceType].filter(Boolean).join('  ');
+    const about = [machine.address ?? privateIp, machine.instanceId, machine.instanceType]
+      .filter(Boolean)
+      .join('  ');
     const chips = named.role === 'border' ? routesIn(overview) : carried(machine);
     add(subnet, { title: machine.machine, about, is: stateOf(machine), chips });
   }

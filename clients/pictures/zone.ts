@@ -4,7 +4,7 @@ import { addressesOf } from '../../domain/zone/layout.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { gatewayFor, type Letter } from '../../domain/zone/network-steps.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
-import { drawCard, stack, TONES, type Card, type Placed } from './cards.ts';
+import { drawCard, stack, TONES, type Card, type Chip, type Placed } from './cards.ts';
 import { fitting, INK, QUIET, sheet, text } from './svg.ts';
 import { drawWays, type Ways } from './ways.ts';
 import { cardsIn } from './zone-cards.ts';
@@ -27,20 +27,42 @@ interface Subnet extends Pick<SubnetPlan, 'name' | 'cidr'> {
   readonly cards: readonly Placed[];
 }
 
-type Drawn = Pick<ZoneManifest, 'domain' | 'spec' | 'state'>;
+interface Drawn extends Pick<ZoneManifest, 'domain' | 'spec'> {
+  /** By subnet; a NAT gateway is the last of its own. */
+  readonly cards: ReadonlyMap<string, readonly Card[]>;
+  readonly nats: readonly Letter[];
+  readonly is: Chip;
+  /** Where the world finds it. */
+  readonly reached: string;
+}
 
-export function drawZone(manifest: Drawn, overview: ZoneOverview): string {
-  const addresses = addressesOf(manifest.spec);
-  const cards = cardsIn(addresses, overview);
+export function drawZone(
+  { domain, spec, state }: Pick<ZoneManifest, 'domain' | 'spec' | 'state'>,
+  overview: ZoneOverview,
+): string {
+  const { health, addresses } = overview;
+  const tone = health === 'healthy' ? 'good' : health === 'unhealthy' ? 'bad' : 'quiet';
+  const words =
+    health === undefined ? state : health === 'unknown' ? `${state}, health unknown` : `${state}, ${health}`;
+  return drawLayout({
+    ...{ domain, spec, cards: cardsIn(addressesOf(spec), overview), is: { words, tone } },
+    nats: LETTERS.filter((letter) => addresses.leavesBy[letter] !== undefined),
+    reached: `${addresses.name}: ${addresses.publicIps.join(', ')}`,
+  });
+}
+
+export function drawLayout(drawn: Drawn): string {
+  const { domain, spec, cards } = drawn;
+  const addresses = addressesOf(spec);
   const tier = (name: string): SubnetPlan[] => addresses.subnets.filter((one) => one.name.startsWith(name));
   const open = placeRow(tier('public'), cards, PUBLIC);
   const closed = placeRow(tier('private'), cards, bottomOf(open) + BETWEEN);
   const bottom = bottomOf(closed) + 10;
-  return sheet({ width: WIDTH, height: bottom + MARGIN }, `Zone ${manifest.domain}`, [
-    ...drawHead(manifest, overview),
-    ...manifest.spec.availabilityZones.map((name, at) => drawColumn(name, columnAt(at), bottom)),
+  return sheet({ width: WIDTH, height: bottom + MARGIN }, `Zone ${domain}`, [
+    ...drawHead(drawn),
+    ...spec.availabilityZones.map((name, at) => drawColumn(name, columnAt(at), bottom)),
     ...[...open, ...closed].map(drawSubnet),
-    ...drawWays(waysOf(overview, open, closed), WORLD),
+    ...drawWays(waysOf(drawn, open, closed), WORLD),
   ]);
 }
 
@@ -63,16 +85,12 @@ function placeRow(
   return placed.map((one) => ({ ...one, height }));
 }
 
-function drawHead({ domain, state }: Drawn, { health, addresses }: ZoneOverview): string[] {
-  const tone = health === 'healthy' ? 'good' : health === 'unhealthy' ? 'bad' : 'quiet';
-  const is =
-    health === undefined ? state : health === 'unknown' ? `${state}, health unknown` : `${state}, ${health}`;
-  const reached = `The world finds it at ${addresses.name}: ${addresses.publicIps.join(', ')}`;
+function drawHead({ domain, is: { words: is, tone = 'quiet' }, reached }: Drawn): string[] {
   return [
     text(MARGIN, 36, 18, INK, domain, ' font-weight="bold"'),
     text(WIDTH - MARGIN, 36, 14, TONES[tone], is, ' text-anchor="end"'),
     `<rect x="${MARGIN}" y="52" width="${WIDTH - 2 * MARGIN}" height="${WORLD - 52}" rx="10" fill="#fef3c7"/>`,
-    text(MARGIN + 20, 80, 13, INK, fitting(reached, 13, WIDTH - 4 * MARGIN)),
+    text(MARGIN + 20, 80, 13, INK, fitting(`The world finds it at ${reached}`, 13, WIDTH - 4 * MARGIN)),
   ];
 }
 
@@ -87,8 +105,7 @@ const drawSubnet = ({ name, cidr, x, y, height, cards }: Subnet): string =>
     ...cards.map(drawCard),
   ].join('\n');
 
-function waysOf({ addresses }: ZoneOverview, open: readonly Subnet[], closed: readonly Subnet[]): Ways {
-  const nats = LETTERS.filter((letter) => addresses.leavesBy[letter] !== undefined);
+function waysOf({ spec, nats }: Drawn, open: readonly Subnet[], closed: readonly Subnet[]): Ways {
   const cards = open.flatMap((subnet) => subnet.cards);
   const gateways = LETTERS.flatMap((letter, at) => {
     const last = nats.includes(letter) ? open[at]?.cards.at(-1) : undefined;
@@ -96,7 +113,7 @@ function waysOf({ addresses }: ZoneOverview, open: readonly Subnet[], closed: re
   });
   return {
     borders: cards.filter(({ card }) => card.title.startsWith('border-')),
-    ports: `TCP ${addresses.publicPorts.join(', ')}`,
+    ports: `TCP ${spec.border.publicPorts.join(', ')}`,
     gateways: Object.fromEntries(gateways) as Partial<Record<Letter, Placed>>,
     leaving: closed.map(({ x, y }, at) => ({ x: x + 70, y, by: gatewayFor(LETTERS[at] ?? 'a', nats) })),
   };

@@ -10,12 +10,14 @@ import { readPrices } from '../prices.ts';
 import { firstFree, mustBeHosted } from '../zones/index-of-zone.ts';
 import { quotasText } from '../quotas.ts';
 import { sendResources } from '../zones/initial-resources.ts';
-import { readManifest } from '../zones/manifests.ts';
+import { listManifests, readManifest } from '../zones/manifests.ts';
 import { planOf, prepareZone, refuseOtherPlace, type PreparedZone, UNBAKED } from '../zones/prepare.ts';
 import { readZoneSpec, type ReadZoneSpec } from '../zones/read-spec.ts';
 import { bakeRequest } from './bake-ami.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
+import { mustBeApart } from '../zones/place.ts';
+import { drawPlan } from '../pictures/plan.ts';
 
 /** @throws {InvalidInput} naming what is wrong in the file, before anybody is asked anything */
 export const prepareCreateZone = async (
@@ -43,6 +45,7 @@ export async function requestCreation(
   mustBeHosted(read.spec, context, file);
   return withAws(context, async (aws) => {
     mustBeNew(await readManifest(aws, context.store.bucket, zoneName(read.spec.zone)));
+    mustBeApart(file, read.spec, await listManifests(aws, context.store.bucket));
     const prepared = {
       ...(await prepareZone(context, aws, read, file, { resolveTool, onProgress })),
       ...{ prices, isFirstFree: read.isFirstFree === true },
@@ -68,7 +71,8 @@ function mustBeNew(there: ZoneManifest | undefined): void {
   });
 }
 
-const surroundingsOf = ({ naming, quotas }: PricedZone): Surroundings => ({
+const surroundingsOf = ({ naming, quotas, spec }: PricedZone): Surroundings => ({
+  version: spec.kubernetes.version,
   naming,
   quotas: quotasText(quotas),
 });
@@ -92,6 +96,11 @@ function requestOf(
     question: `Create zone ${domain}?`,
     plan: `${printPlan(plan, costs, surroundingsOf(prepared))}${notesOn(prepared)}`,
     document: { plan, hash, costs, naming, quotas, bake: null },
+    picture: () =>
+      drawPlan(
+        spec,
+        plan.machines.map((machine) => [machine, 'created']),
+      ),
     hash,
     input: { environment, zone, spec, facts: { ...facts, imageId } },
     provide: () => withAws(context, (aws) => sendResources(aws, context.store.bucket, prepared.resources)),

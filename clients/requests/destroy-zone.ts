@@ -11,6 +11,7 @@ import { readEnvironment, recordSetsOf } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
+import { readGroundIn } from '../services/ground.ts';
 
 /** @throws {ClientError} when there is no such zone, it is destroyed already, or the names of the environment lead to it */
 export async function prepareDestroyZone(
@@ -22,6 +23,7 @@ export async function prepareDestroyZone(
   if (state === 'destroyed')
     throw new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": it is destroyed already`);
   await mustLeadElsewhere(context, manifest);
+  const services = await servicesIn(context, manifest);
   const layers = goingIn(manifest);
   const parts = layers.flat();
   const hash = destroyHash(manifest);
@@ -29,14 +31,27 @@ export async function prepareDestroyZone(
     type: 'DestroyZone',
     id: `destroy-${zone}`,
     question: `Destroy zone ${domain} with its ${parts.length} parts?`,
-    plan: goingText(layers),
-    document: { zone, hash, layers },
+    plan: [goingText(layers), ...endingLines(manifest, services)].join('\n'),
+    document: { zone, hash, layers, services },
     hash,
     input: { zone, environment, bucket: context.store.bucket },
     done: ({ removed, left }) =>
       `${domain} is gone (${removed} parts); ${left === undefined ? 'nothing is left' : `what its cluster has made stays in the account: ${left}`}`,
   });
 }
+
+/** A zone whose record is damaged can still be destroyed. */
+const servicesIn = (context: ZonewrightContext, manifest: ZoneManifest): Promise<string[]> =>
+  withAws(context, (aws) => readGroundIn(aws, context.store.bucket, manifest)).then(
+    ({ recorded }) => Object.keys(recorded).toSorted(),
+    (error: Error) => [`unknown (${error.message})`],
+  );
+
+const endingLines = ({ domain, spec, made }: ZoneManifest, services: readonly string[]): string[] => [
+  `stops services: ${services.join(', ') || 'none'}`,
+  `closes TCP ${spec.border.publicPorts.join(', ')} of border.${domain}`,
+  `cannot be undone: its machines, its ${made.filter(({ kind }) => kind === 'data-volume').length} volumes of data, its authorities and its addresses are gone for good`,
+];
 
 interface Going {
   readonly step: string;

@@ -48,12 +48,11 @@ export async function mustBeOffered(
   { zone, imageId, spec }: ZoneManifest,
   plans: readonly JoinPlan[],
 ): Promise<void> {
+  if (plans.length === 0) return;
   const image = await findZoneImage(aws, imageId, spec);
   if ('expected' in image)
     throw new InvalidInput(`zone "${zone}"`, [{ path: 'image', value: imageId, expected: image.expected }]);
-  const machines = plans.map(({ machine: { name, instanceType, availabilityZone } }) => ({
-    ...{ path: `${name}: instanceType`, instanceType, availabilityZone },
-  }));
+  const machines = plans.map(({ machine }) => ({ ...machine, path: `${machine.name}: instanceType` }));
   await placeMachines(aws, `zone "${zone}"`, image.architecture, machines);
 }
 

@@ -9,6 +9,8 @@ import { lookAtNode } from '../zones/look.ts';
 import { findMachine, machinesOf, machineStates, type MachineState } from '../zones/machines.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
+import { isHost } from '../../domain/zone/hosts.ts';
+import { dataVolumeStep } from '../../domain/zone/slot-steps.ts';
 
 export interface RemoveWish {
   /** Deletes pods, too, that nobody makes anew elsewhere. */
@@ -89,6 +91,9 @@ export function removalText(
       'parts of the zone that go:',
       parts.map(({ step, id }) => `${step}  ${id}`),
     ),
+    ...(parts.some(({ step }) => step === dataVolumeStep(machine))
+      ? ['cannot be undone: all in its /srv/data is deleted']
+      : []),
   ].join('\n');
 }
 
@@ -101,5 +106,6 @@ export const removedText = ({
 }: ResultOf<'NodeRemove'>): string =>
   [
     `${machine} is gone: ${instanceId || 'no instance was known'}, ${evicted} pods evicted, ${removed} parts`,
+    ...(isHost(instanceId) ? ['the host still has its keys: "./join leave" there deletes them'] : []),
     ...(notBack === undefined ? [] : [`not back at full strength: ${notBack}`]),
   ].join('\n');

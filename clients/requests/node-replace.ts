@@ -64,6 +64,7 @@ export function takenOverText(
   { role }: ReplacePlan['remove'],
   { directors, borders }: NonNullable<ReplacePlan['inSlot']>,
 ): string {
+  if (role === 'worker') return 'with its address and its data; the zone has a worker less meanwhile';
   if (role === 'border') {
     const meanwhile =
       borders === 1

@@ -34,6 +34,8 @@ export interface RequestedOperation<T extends OperationType> extends Omit<Starta
   readonly input: OwnInput<T>;
   /** The plan for programs. */
   readonly document: object;
+  /** The plan as SVG. */
+  readonly picture?: () => string;
   /** What comes of it where there is nothing to do: it need not be started. */
   readonly already?: ResultOf<T> | undefined;
   /** An image that must be baked first; only then is it known what would be done. */

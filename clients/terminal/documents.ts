@@ -2,7 +2,6 @@
  * What commands print with `--json`, by its `format`. The number rises when what a field means changes or one goes; new
  * fields come without notice. `docs/json.md` is written from here: `node schema/generate.ts`.
  */
-import type { Pass } from '../../domain/access.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
@@ -29,8 +28,9 @@ import type { AccountDocuments } from './account-documents.ts';
 import type { FailureReport } from './failure-report.ts';
 import type { LayerHealth } from '../../domain/zone/health.ts';
 import type { CoreService } from '../../domain/services/core.ts';
+import type { CertificateDocuments } from './certificate-documents.ts';
 
-export interface Documents extends AccountDocuments {
+export interface Documents extends AccountDocuments, CertificateDocuments {
   /** Instead of any other: why a command ended with another code than 0 before it had a result. */
   'error/1': { readonly error: FailureReport };
   /** `help`, `--help`, `--version`: the same words as without `--json`. */
@@ -91,13 +91,6 @@ export interface Documents extends AccountDocuments {
   'health/1': { readonly zone: string; readonly healthy: boolean; readonly layers: readonly LayerHealth[] };
   /** `zone watch`; the rules are absent once it has ended. */
   'watch/1': WatchState;
-  /** `zone kubeconfig`: the file that the zone is in now, as whom and how long; `port` is that of `zone tunnel`. */
-  'kubeconfig/1': Pick<Pass, 'person' | 'may' | 'expiresAt'> & {
-    readonly zone: string;
-    readonly file: string;
-    readonly context: string;
-    readonly port: number;
-  };
   /** `zone tunnel`, once it is open; it ends with the command. */
   'tunnel/1': { readonly zone: string; readonly node: string; readonly address: string };
   /** `zone ssh` and `zone tunnel` with a command: what came of that. */

@@ -1,4 +1,4 @@
-/** From the manifests that a zone's file names to the objects that its creation applies. */
+/** From the manifests and charts that a zone's file names to the objects that its creation applies. */
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -17,6 +17,7 @@ import {
   type ResourceSource,
 } from '../../domain/zone/initial-resources.ts';
 import { parseManifests } from './manifest-text.ts';
+import { renderChart, type Helm } from './charts.ts';
 
 /** What is read, and the text that the operation finds in the zone store. */
 export type Rendered = RenderedResources & { readonly text: string };
@@ -28,10 +29,14 @@ const MOST = 24_000;
  * @param folder that of the zone's file
  * @throws {InvalidInput} naming each file and object that cannot be applied
  */
-export const readResources = (sources: readonly ResourceSource[], folder: string): Promise<Rendered[]> =>
+export const readResources = (
+  sources: readonly ResourceSource[],
+  folder: string,
+  helm: Helm,
+): Promise<Rendered[]> =>
   together(
     folder,
-    sources.map((source) => () => within(source.name, read(source, folder))),
+    sources.map((source) => () => within(source.name, read(source, folder, helm))),
   );
 
 /** Says of each mistake in which of them it is. */
@@ -45,14 +50,16 @@ async function within<T>(name: string, reading: Promise<T>): Promise<T> {
   }
 }
 
-async function read({ name, path: where, namespace }: ResourceSource, folder: string): Promise<Rendered> {
-  const documents = await readManifests(resolve(folder, where));
+async function read(source: ResourceSource, folder: string, helm: Helm): Promise<Rendered> {
+  const { name, namespace, chart = '', path: where = chart } = source;
+  const documents = await (chart ? renderChart(source, folder, helm) : readManifests(resolve(folder, where)));
   const objects = documents
     .filter((document) => document !== null)
     .flatMap(itemsOf)
     .map((document, at) => parse(objectSchema, document, `${where}, object ${at + 1}`));
   const issues = objects.flatMap(issuesOf);
-  if (objects.length === 0) issues.push({ path: 'path', value: where, expected: 'at least one object' });
+  if (objects.length === 0)
+    issues.push({ path: chart ? 'chart' : 'path', value: where, expected: 'at least one object' });
   if (issues.length > 0) throw new InvalidInput(where, issues);
   const text = canonicalJson({ namespace, objects: inOrder(withNamespace(objects, namespace)) });
   const kinds: Record<string, number> = {};

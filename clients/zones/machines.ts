@@ -9,6 +9,9 @@ import { nodeName } from '../../domain/pki/facts.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { instancesWith } from '../instances.ts';
+import { batchesOf, FILTER_VALUES } from '../../domain/batches.ts';
+import { isHost, OUTSIDE } from '../../domain/zone/hosts.ts';
+import { mustRef } from '../../domain/plan.ts';
 
 export interface ZoneMachine {
   /** `worker-2` */
@@ -16,8 +19,10 @@ export interface ZoneMachine {
   readonly role: string;
   /** Absent where a join was stopped before it had one. */
   readonly instanceId?: string;
-  /** Host name, and of a worker the name of its Node object. */
+  /** A name of it, and of a worker the name of its Node object. */
   readonly node?: string;
+  /** Of a host that is not EC2's. */
+  readonly address?: string;
 }
 
 export function machinesOf(manifest: ZoneManifest): ZoneMachine[] {
@@ -28,6 +33,7 @@ export function machinesOf(manifest: ZoneManifest): ZoneMachine[] {
     return {
       machine,
       role: role ?? '',
+      ...(isHost(instanceId) ? { address: mustRef(refs, instanceStep(machine), 'privateIp') } : {}),
       ...(instanceId === undefined ? {} : { instanceId }),
       ...(instanceId === undefined || role === undefined ? {} : { node: nodeName({ instanceId, role }) }),
     };
@@ -41,7 +47,9 @@ export function machinesOf(manifest: ZoneManifest): ZoneMachine[] {
  */
 export function findMachine(manifest: ZoneManifest, name: string): ZoneMachine {
   const machines = machinesOf(manifest);
-  const found = machines.find(({ machine, instanceId, node }) => [machine, instanceId, node].includes(name));
+  const found = machines.find(({ machine, instanceId, node }) =>
+    [machine, instanceId, node, `${instanceId}.${machine}.zone.local`].includes(name),
+  );
   if (found !== undefined) return found;
   throw new ClientError(EXIT.usage, `Cannot find node "${name}" in zone "${manifest.zone}"`, {
     expectation: `one of ${machines.map(({ machine }) => machine).join(', ')}, or the id of its instance`,
@@ -79,6 +87,12 @@ const stateOf = (machine: ZoneMachine, instance: Instance | undefined, otherwise
   privateIp: instance?.PrivateIpAddress ?? '',
   publicIp: instance?.PublicIpAddress ?? '',
   launchedAt: instance?.LaunchTime?.toISOString() ?? '',
+  // Only Kubernetes can say otherwise.
+  ...(machine.address && {
+    state: 'running',
+    instanceType: OUTSIDE.instanceType,
+    privateIp: machine.address,
+  }),
 });
 
 /** A machine with what Kubernetes says of its node. */
@@ -98,8 +112,9 @@ export const withNodes = (
 
 /** By a filter: an id that EC2 has forgotten would fail the whole request. */
 async function instances(ec2: AwsClients['ec2'], ids: readonly string[]): Promise<Map<string, Instance>> {
-  if (ids.length === 0) return new Map();
-  const Filters = [{ Name: 'instance-id', Values: [...ids] }];
-  const found = await instancesWith(ec2, Filters);
+  const answers = batchesOf(ids, FILTER_VALUES).map((Values) =>
+    instancesWith(ec2, [{ Name: 'instance-id', Values }]),
+  );
+  const found = (await Promise.all(answers)).flat();
   return new Map(found.map((instance) => [instance.InstanceId ?? '', instance]));
 }

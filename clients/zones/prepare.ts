@@ -61,7 +61,8 @@ export async function prepareZone(
   options: PrepareOptions,
 ): Promise<PreparedZone> {
   const { spec } = read;
-  const resources = await readResources(spec.resources ?? [], dirname(file));
+  const helm = { program: () => options.resolveTool('helm'), kubernetesVersion: spec.kubernetes.version };
+  const resources = await readResources(spec.resources ?? [], dirname(file), helm);
   const [known] = await Promise.all([factsOf(context, aws), mustBeTrusted(context)]);
   const rendered = resources.map(({ name, digest, kinds }) => ({ name, digest, kinds }));
   const facts = { ...known, ...(rendered.length === 0 ? {} : { resources: rendered }) };

@@ -52,11 +52,13 @@ export interface SystemUser {
   readonly description?: string;
 }
 
-/** Of a client. The key is the agent's own and never leaves the machine. */
+/** The key is the agent's own and never leaves the machine. */
 export interface AgentCertificate {
   readonly authority: AuthorityId;
   readonly commonName: string;
   readonly organization?: string;
+  /** Of a server that is called by its common name; of a client without it. */
+  readonly serves?: true;
   /** Name of its files in `/etc/zonewright/pki`; its id without it. */
   readonly file?: string;
   /** Where the authority is that of discovery: what this user of its etcd may do. Without it nobody is made. */
@@ -100,6 +102,8 @@ export interface AgentZone {
       }
     | undefined;
   readonly monitoring?: boolean | undefined;
+  /** Hosts that are not EC2 may join. */
+  readonly hosts?: true;
   /** Who is told of alerts. */
   readonly alerts?:
     readonly { readonly webhook: string; readonly severity?: string | undefined }[] | undefined;

@@ -52,8 +52,9 @@ const agentDrafts = (facts: MachineFacts, agents: Agents): Readonly<Record<strin
   Object.fromEntries(
     agentsOf(facts, agents).flatMap(([, { certificates = {}, user }]) =>
       Object.entries(certificates).map(([id, certificate]) => {
-        const { authority, commonName, organization, file = id } = certificate(facts);
+        const { authority, commonName, organization, serves, file = id } = certificate(facts);
         const draft = clientOf(authority, commonName, `${PKI}/${file}`, user?.name ?? 'root');
+        if (serves) return [id, { ...draft, usages: ['server'], dnsNames: [commonName] }];
         return [id, organization === undefined ? draft : { ...draft, organization }];
       }),
     ),
@@ -125,6 +126,8 @@ function apiServerDraft(facts: MachineFacts): Draft {
       nodeName(facts),
       `director-${facts.slot}.zone.local`,
       'director.zone.local',
+      `director-${facts.slot}.${facts.domain}`,
+      `director.${facts.domain}`,
       'localhost',
     ],
     ipAddresses: [facts.privateIp, addressInRange(facts.serviceCidr, 1), '127.0.0.1'],

@@ -3,6 +3,7 @@ import { MINUTE } from '../durations.ts';
 import { JOINING_ROLES } from '../zone/join.ts';
 import { wantedLabels } from '../zone/label.ts';
 import { onZone, type OperationRow } from './row.ts';
+import { hostSchema } from '../zone/hosts.ts';
 
 /** How long pods may take to leave before a person is asked, milliseconds. */
 export const drainDeadlineMs = z
@@ -38,6 +39,8 @@ export const nodeOperations = {
       /** `worker-2`: named by whoever asks, so that asking twice asks for the same machine. */
       machine: z.string().min(1),
       pool,
+      /** Where it is not EC2's. */
+      host: hostSchema.optional(),
     }),
   },
   NodeRemove: {

@@ -16,10 +16,12 @@ export const machineFactsSchema = z.strictObject({
   serviceCidr: z.cidrv4(),
   /** In a zone that is monitored: its agents have certificates, too. */
   monitoring: z.literal(true).optional(),
+  /** The same where hosts may join that are not EC2. */
+  hosts: z.literal(true).optional(),
 });
 export type MachineFacts = z.infer<typeof machineFactsSchema>;
 
-/** Host name of a machine, and the name of its Node. */
+/** Name of a machine in its certificates, and of its Node. Its host name has the number of its slot beside the role. */
 export const nodeName = (machine: { readonly instanceId: string; readonly role: MachineRole }): string =>
   `${machine.instanceId}.${machine.role}.zone.local`;
 

@@ -20,11 +20,17 @@ export const zoneFileLines = ({ name, type, ttlSeconds, values }: DnsRecord): st
 /** Of a name that several have, each by a set of its own: they are answered in turns. */
 const weighted = z.strictObject({ identifier: z.string(), weight: z.number().int().min(0) }).optional();
 
+/** Hosted zone of a load balancer whose name is the only value: the record has the addresses of that, and its TTL. */
+const aliasIn = z.string().optional();
+
 /** Record sets of one hosted zone, changed as one batch. */
 export const dnsRecords = resource({
   kind: 'dns-records',
   noun: 'DNS records',
-  plan: z.strictObject({ hostedZoneId: z.string(), records: z.array(dnsRecord.extend({ weighted })).min(1) }),
+  plan: z.strictObject({
+    hostedZoneId: z.string(),
+    records: z.array(dnsRecord.extend({ weighted, aliasIn })).min(1),
+  }),
   /** `id` is `<hosted zone id>/<names and types>`; `changeId` is what has to reach all name servers. */
   ref: z.object({ id: z.string(), changeId: z.string().optional() }),
   identity: 'name',

@@ -12,6 +12,7 @@ import { elasticIpAssociation } from './elastic-ip-association.ts';
 import { etcdMember } from './etcd-member.ts';
 import { etcdVoter } from './etcd-voter.ts';
 import { healthCheck } from './health-check.ts';
+import { host } from './host.ts';
 import { hostedZone } from './hosted-zone.ts';
 import { image } from './image.ts';
 import { imageVerification } from './image-verification.ts';
@@ -19,6 +20,7 @@ import { instanceHalt } from './instance-halt.ts';
 import { instance } from './instance.ts';
 import { instanceProfile } from './instance-profile.ts';
 import { internetGateway } from './internet-gateway.ts';
+import { loadBalancer } from './load-balancer.ts';
 import { machineCertificates } from './machine-certificates.ts';
 import { natGateway } from './nat-gateway.ts';
 import { networkAcl } from './network-acl.ts';
@@ -60,11 +62,13 @@ export const resources = {
   's3-endpoint': s3Endpoint,
   'security-group': securityGroup,
   'security-group-rules': securityGroupRules,
+  'load-balancer': loadBalancer,
   role: role,
   'instance-profile': instanceProfile,
   'network-interface': networkInterface,
   'data-volume': dataVolume,
   instance: instance,
+  host: host,
   image: image,
   'image-verification': imageVerification,
   'delegation-set': delegationSet,

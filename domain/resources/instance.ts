@@ -13,6 +13,9 @@ export const instance = resource({
   plan: z.strictObject({
     imageId: z.string(),
     instanceType: z.string(),
+    tenancy: z.literal('dedicated').optional(),
+    /** Its user data has the disks of its type mounted; EC2 attaches them unasked. */
+    ephemeral: z.literal(true).optional(),
     subnetId: z.string(),
     /** Fixed address; absent: EC2 chooses. */
     privateIp: z.ipv4().optional(),

@@ -4,7 +4,12 @@ import { resource } from './resource.ts';
 export const natGateway = resource({
   kind: 'nat-gateway',
   noun: 'NAT gateway',
-  plan: z.strictObject({ subnetId: z.string(), allocationId: z.string() }),
+  plan: z.strictObject({
+    subnetId: z.string(),
+    allocationId: z.string(),
+    /** Absent: any of its subnet, also that of a machine which is yet to come. */
+    privateIp: z.ipv4().optional(),
+  }),
   ref: z.object({ id: z.string() }),
   identity: 'token',
   actions: ['ec2:DescribeNatGateways', 'ec2:CreateNatGateway', 'ec2:DeleteNatGateway', 'ec2:CreateTags'],

@@ -11,6 +11,8 @@ export const route = resource({
       z.strictObject({ internetGatewayId: z.string() }),
       z.strictObject({ natGatewayId: z.string() }),
       z.strictObject({ networkInterfaceId: z.string() }),
+      z.strictObject({ transitGatewayId: z.string() }),
+      z.strictObject({ vpnGatewayId: z.string() }),
     ]),
   }),
   /** `id` is `<route table id>/<destination>`. */

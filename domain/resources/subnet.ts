@@ -4,13 +4,21 @@ import { resource } from './resource.ts';
 export const subnet = resource({
   kind: 'subnet',
   noun: 'subnet',
-  plan: z.strictObject({ vpcId: z.string(), cidr: z.cidrv4(), availabilityZone: z.string() }),
+  plan: z.strictObject({
+    vpcId: z.string(),
+    cidr: z.cidrv4(),
+    availabilityZone: z.string(),
+    /** Ranges of which AWS gives away no address unless it is asked for that very one. */
+    reserved: z.array(z.cidrv4()).optional(),
+  }),
   ref: z.object({ id: z.string() }),
   identity: 'tags',
   actions: [
     'ec2:DescribeSubnets',
     'ec2:CreateSubnet',
     'ec2:DeleteSubnet',
+    'ec2:GetSubnetCidrReservations',
+    'ec2:CreateSubnetCidrReservation',
     'ec2:DescribeNetworkInterfaces',
     'ec2:CreateTags',
   ],

@@ -10,6 +10,8 @@ import { storeKeys } from '../store-keys.ts';
 import { dnsChallenges } from './dns-challenges.ts';
 import { httpsFolder } from './https.ts';
 import type { ZoneLayout } from './layout.ts';
+import { cloudStatements } from './cloud-roles.ts';
+import { relayAccess, type Statements } from './relay-access.ts';
 
 export const roleStep = (role: MachineRole): StepName<'role'> => `access/role-${role}`;
 export const profileStep = (role: MachineRole): StepName<'instance-profile'> =>
@@ -139,14 +141,26 @@ function pulls({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
   ];
 }
 
-const OF_ROLE: Readonly<Partial<Record<MachineRole, (layout: ZoneLayout) => PlanOf<'role'>['statements']>>> =
-  {
-    border: (layout) => [fence(layout), ...backups(layout), ...publicCertificates(layout)],
-    worker: (layout) => [
-      ...pulls(layout),
-      ...(layout.spec.https && layout.spec.router === 'every-node' ? knownServices(layout) : []),
-    ],
-  };
+const ofControllers = ({ spec: { region, resources = [] }, facts: { accountId }, domain }: ZoneLayout) =>
+  cloudStatements(
+    resources.flatMap(({ role }) => role ?? []),
+    { region, accountId },
+    domain,
+  );
+
+const OF_ROLE: Readonly<Partial<Record<MachineRole, (layout: ZoneLayout) => Statements>>> = {
+  border: (layout) => [
+    fence(layout),
+    ...backups(layout),
+    ...publicCertificates(layout),
+    ...relayAccess(layout, output(roleStep('worker'))),
+  ],
+  worker: (layout) => [
+    ...pulls(layout),
+    ...ofControllers(layout),
+    ...(layout.spec.https && layout.spec.router === 'every-node' ? knownServices(layout) : []),
+  ],
+};
 
 export const authoritySteps = (layout: ZoneLayout): PlannedStep[] =>
   [...AUTHORITY_IDS, SERVICES_AUTHORITY, SERVICE_ACCOUNT_KEY.id].map((id) => ({

@@ -40,6 +40,8 @@ export interface ZoneAddresses {
 export interface AddressInput {
   readonly environmentIndex: number;
   readonly zoneIndex: number;
+  /** Instead of the range that follows from the two. */
+  readonly vpcCidr?: string | undefined;
   readonly availabilityZones: readonly string[];
   readonly podCidr: string;
   readonly serviceCidr: string;
@@ -52,7 +54,7 @@ export function zoneCidr(environmentIndex: number, zoneIndex: number): string {
 
 /** @throws {RangeError} when an index is out of range */
 export function zoneAddresses(input: AddressInput): ZoneAddresses {
-  const vpcCidr = zoneCidr(input.environmentIndex, input.zoneIndex);
+  const vpcCidr = input.vpcCidr ?? zoneCidr(input.environmentIndex, input.zoneIndex);
   const vpc = parseCidr(vpcCidr);
   const services = parseCidr(input.serviceCidr);
   return {
@@ -72,24 +74,31 @@ export function zoneAddresses(input: AddressInput): ZoneAddresses {
 }
 
 /**
- * First and last address of a role inside its subnets, counted from the network address. AWS keeps the first four
- * addresses of a subnet and the last one for itself; 4–9 and, in public subnets, what lies behind the borders stay
- * free for what AWS places by itself: NAT gateways, load balancers.
+ * Where the addresses of a role begin inside its subnets, counted from the network address; workers have all that follow. AWS
+ * keeps the first four addresses of a subnet and the last one for itself.
  */
-const PLACES: Readonly<
-  Record<MachineRole, { readonly tier: 'public' | 'private'; readonly from: number; readonly to: number }>
-> = {
-  border: { tier: 'public', from: 10, to: 19 },
-  director: { tier: 'private', from: 10, to: 19 },
-  worker: { tier: 'private', from: 20, to: 62 },
+const PLACES: Readonly<Record<MachineRole, { readonly tier: 'public' | 'private'; readonly from: number }>> =
+  {
+    border: { tier: 'public', from: 10 },
+    director: { tier: 'private', from: 10 },
+    worker: { tier: 'private', from: 20 },
+  };
+
+/** How many machines of a role have an address. @param vpcCidr one of the usual size without it */
+export function slotsOf(role: MachineRole, vpcCidr = zoneCidr(0, 0)): number {
+  const last = 2 ** (32 - partOf(parseCidr(vpcCidr), 3, 0).prefix) - 1;
+  return ((role === 'worker' ? last : PLACES.worker.from) - PLACES[role].from) * AVAILABILITY_ZONES;
+}
+
+/** Ranges of a public subnet that hold the addresses of its borders. AWS would give any free one to what it places there. */
+export const borderRanges = (subnetCidr: string): string[] => {
+  const at = (index: number) => formatAddress(addressOf(parseCidr(subnetCidr), index));
+  return [`${at(8)}/29`, `${at(16)}/30`];
 };
 
-/** How many machines of a role have an address. */
-export const slotsOf = (role: MachineRole): number =>
-  (PLACES[role].to - PLACES[role].from + 1) * AVAILABILITY_ZONES;
-
 /** Directors of a zone, at most. Their addresses are known beforehand: whoever looks for a director looks there. */
-export const DIRECTOR_SLOTS = 3;
+export const directorSlots = ({ director }: { readonly director: { readonly count: number } }): number =>
+  Math.max(AVAILABILITY_ZONES, director.count);
 
 export interface SlotAddress {
   readonly subnet: SubnetName;
@@ -103,8 +112,9 @@ export interface SlotAddress {
  * @throws {RangeError} when the role has no such slot
  */
 export function slotAddress(addresses: ZoneAddresses, role: MachineRole, slot: number): SlotAddress {
-  if (!Number.isInteger(slot) || slot < 0 || slot >= slotsOf(role)) {
-    throw new RangeError(`Cannot place ${role} ${slot}: there are slots 0 to ${slotsOf(role) - 1}`);
+  const slots = slotsOf(role, addresses.vpcCidr);
+  if (!Number.isInteger(slot) || slot < 0 || slot >= slots) {
+    throw new RangeError(`Cannot place ${role} ${slot}: there are slots 0 to ${slots - 1}`);
   }
   const { tier, from } = PLACES[role];
   const at = (tier === 'public' ? 0 : AVAILABILITY_ZONES) + (slot % AVAILABILITY_ZONES);
@@ -114,8 +124,8 @@ export function slotAddress(addresses: ZoneAddresses, role: MachineRole, slot: n
 }
 
 /** Addresses of the director slots in their order, whether a director lives there or not. */
-export const directorAddresses = (addresses: ZoneAddresses): string[] =>
-  Array.from({ length: DIRECTOR_SLOTS }, (_, slot) => slotAddress(addresses, 'director', slot).privateIp);
+export const directorAddresses = (addresses: ZoneAddresses, slots: number): string[] =>
+  Array.from({ length: slots }, (_, slot) => slotAddress(addresses, 'director', slot).privateIp);
 
 const NODE_POD_PREFIX = 24;
 
@@ -131,3 +141,7 @@ export function nodePodCidr(podCidr: string, slot: number): string {
   const range: Cidr = parseCidr(podCidr);
   return formatCidr(partOf(range, NODE_POD_PREFIX - range.prefix, slot));
 }
+
+/** Address of the NAT gateway of an availability zone, from 0: beside the borders, where nothing else is placed. */
+export const natIp = ({ subnets }: ZoneAddresses, at: number): string =>
+  formatAddress(addressOf(parseCidr(subnets[at]!.cidr), PLACES.border.from - 1));

@@ -5,11 +5,13 @@ import { nodePodRanges, slotsOf, zoneCidr } from './addresses.ts';
 interface Fields {
   readonly environment: { readonly index: number };
   readonly zone: number;
+  readonly network: { readonly cidr?: string | undefined };
   readonly region: string;
   readonly availabilityZones: readonly string[];
   readonly kubernetes: { readonly podCidr: string; readonly serviceCidr: string };
   readonly workers: readonly { readonly count: number }[];
   readonly border: { readonly publicPorts: readonly number[] };
+  readonly hosts?: { readonly cidr: string } | undefined;
   readonly https?: object | undefined;
   readonly signIn?: object | undefined;
   readonly monitoring?: boolean | undefined;
@@ -28,8 +30,9 @@ const RULES: readonly (readonly [
   find: (fields: Fields) => Disagreement[],
 ])[] = [
   [['region', 'availabilityZones'], availabilityZoneProblems],
-  [['environment', 'zone', 'kubernetes'], rangeProblems],
-  [['workers', 'kubernetes'], workerProblems],
+  [['environment', 'zone', 'network', 'kubernetes'], rangeProblems],
+  [['workers', 'network', 'kubernetes'], workerProblems],
+  [['environment', 'zone', 'network', 'kubernetes', 'hosts'], hostProblems],
   [['border', 'https'], httpsProblems],
   [['https', 'signIn'], signInProblems],
   [['monitoring', 'alerts'], alertsProblems],
@@ -49,8 +52,8 @@ function availabilityZoneProblems({ region, availabilityZones }: Fields): Disagr
   });
 }
 
-function rangeProblems({ environment, zone, kubernetes }: Fields): Disagreement[] {
-  const vpcCidr = zoneCidr(environment.index, zone);
+function rangeProblems({ environment, zone, network, kubernetes }: Fields): Disagreement[] {
+  const vpcCidr = network.cidr ?? zoneCidr(environment.index, zone);
   const pods = parseCidr(kubernetes.podCidr);
   const services = parseCidr(kubernetes.serviceCidr);
   const vpc = parseCidr(vpcCidr);
@@ -64,6 +67,15 @@ function rangeProblems({ environment, zone, kubernetes }: Fields): Disagreement[
     .map(([, field, other]) => ({
       path: ['kubernetes', field],
       message: `a range that does not overlap ${other}`,
+    }));
+}
+
+function hostProblems({ environment, zone, network, kubernetes, hosts }: Fields): Disagreement[] {
+  return [network.cidr ?? zoneCidr(environment.index, zone), kubernetes.podCidr, kubernetes.serviceCidr]
+    .filter((own) => hosts !== undefined && overlaps(parseCidr(own), parseCidr(hosts.cidr)))
+    .map((own) => ({
+      path: ['hosts', 'cidr'],
+      message: `a range that does not overlap the zone's own ${own}`,
     }));
 }
 
@@ -83,11 +95,17 @@ function alertsProblems({ monitoring, alerts = [] }: Fields): Disagreement[] {
   return [{ path: ['alerts'], message: '"monitoring: true" beside it: nothing else knows of alerts' }];
 }
 
-function workerProblems({ workers, kubernetes: { podCidr } }: Fields): Disagreement[] {
+function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): Disagreement[] {
   const total = workers.reduce((sum, { count }) => sum + count, 0);
-  const most = slotsOf('worker');
+  const most = slotsOf('worker', network.cidr);
   const room = nodePodRanges(podCidr);
-  if (total > most) return [{ path: ['workers'], message: `at most ${most} workers in all, not ${total}` }];
+  if (total > most)
+    return [
+      {
+        path: ['workers'],
+        message: `at most ${most} workers in all, not ${total}; "network.cidr" gives a zone more addresses`,
+      },
+    ];
   if (total <= room) return [];
   const message = `room for a /24 of each of ${total} workers; this has ${room}`;
   return [{ path: ['kubernetes', 'podCidr'], message }];

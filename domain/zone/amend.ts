@@ -23,18 +23,22 @@ export const amendmentsOf = (made: readonly ManifestEntry[], steps: readonly Pla
   });
 
 /** Of the rules of a group: `+ in tcp 6379 from 0.0.0.0/0 (public)`, a line for each that comes or goes. */
-export function ruleChanges({ plan, former }: Amendment): string[] {
-  const [now, before] = [ruleLines(plan), former.map(ruleLines)];
+export function ruleChanges({ kind, plan, former }: Amendment): string[] {
+  const linesOf = kind === 'load-balancer' ? portLines : ruleLines;
+  const [now, before] = [linesOf(plan), former.map(linesOf)];
   return [
     ...now.filter((line) => before.some((lines) => !lines.includes(line))).map((line) => `+ ${line}`),
     ...[...new Set(before.flat())].filter((line) => !now.includes(line)).map((line) => `− ${line}`),
   ];
 }
 
+const portLines = (plan: unknown): string[] =>
+  (plan as PlanOf<'load-balancer'>).ports.map((port) => `tcp ${port}`);
+
 type Rules = PlanOf<'security-group-rules'>;
 
 /** `in tcp 443 from 0.0.0.0/0 (public)` */
-function ruleLines(plan: unknown): string[] {
+export function ruleLines(plan: unknown): string[] {
   const { ingress, egress } = plan as Rules;
   const line = (way: string, side: string) => (rule: Rules['ingress'][number]) => {
     const { protocol, fromPort, peer, description } = rule;

@@ -1,9 +1,10 @@
 import { AGENTS } from '../agents.ts';
 import { settingsOf } from '../machines/agent.ts';
-import { memberName, type MachineConfigInput } from '../machine-config.ts';
-import { directorAddresses } from './addresses.ts';
+import { DISKS, memberName, type MachineConfigInput } from '../machine-config.ts';
+import { directorAddresses, directorSlots } from './addresses.ts';
 import { machinesOf, type MachinePlan, type ZoneLayout } from './layout.ts';
 import { companionsOf } from './versions.ts';
+import { hostsFact } from '../machines/host-relay.ts';
 
 /** A director's own API server; on other machines, the local proxy to all of them. */
 export const LOCAL_API = 'https://127.0.0.1:6443';
@@ -11,8 +12,10 @@ export const LOCAL_API = 'https://127.0.0.1:6443';
 /** What a machine is told in its user data: nothing that another step has yet to make, and no secret. */
 export function machineConfig(layout: ZoneLayout, machine: MachinePlan): MachineConfigInput {
   const { spec, facts, zone, domain, addresses } = layout;
-  const { role, slot, podCidr } = machine;
+  const { role, slot, podCidr, host } = machine;
   const directors = machinesOf(layout, 'director');
+  const slots = directorAddresses(addresses, directorSlots(spec));
+  const disks = DISKS.filter((disk) => machine[disk === 'data' ? 'dataVolume' : 'ephemeral']);
   return {
     zone,
     environment: spec.environment.domain,
@@ -22,11 +25,13 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
     region: spec.region,
     bucket: facts.bucket,
     storePrefix: facts.storePrefix,
+    ...(disks.length === 0 ? {} : { disks }),
+    ...(host && { host: { id: host.id, address: host.address, vpcCidrs: [addresses.vpcCidr] } }),
     cluster: {
       podCidr: addresses.podCidr,
       serviceCidr: addresses.serviceCidr,
       ...(podCidr === undefined ? {} : { nodePodCidr: podCidr }),
-      directors: directorAddresses(addresses),
+      directors: slots,
       borders: machinesOf(layout, 'border').map(({ privateIp }) => privateIp),
       apiEndpoint: LOCAL_API,
       etcd: {
@@ -35,14 +40,14 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
           .join(','),
         token: domain,
         ...(machine.etcdVolume && { ownVolume: true }),
-        endpoints: directorAddresses(addresses).map(etcdEndpoint),
+        endpoints: slots.map(etcdEndpoint),
       },
       discovery: {
         initialCluster: directors
           .map((director) => `${memberName(director.slot)}=https://${director.privateIp}:2390`)
           .join(','),
         token: `${domain}-discovery`,
-        endpoints: directorAddresses(addresses).map((address) => `https://${address}:2389`),
+        endpoints: slots.map((address) => `https://${address}:2389`),
       },
       dnsIp: addresses.dnsServiceIp,
       versions: { kubernetes: spec.kubernetes.version, ...companionsOf(spec.kubernetes.version) },
@@ -53,6 +58,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         ...{ zone, temporal: facts.temporal, forwarding: spec.dns.forwarding },
         ...{ https: spec.https, signIn: spec.signIn, monitoring: spec.monitoring, alerts: spec.alerts },
         router: spec.router,
+        ...hostsFact(spec),
       },
       AGENTS,
     ),

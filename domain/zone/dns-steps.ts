@@ -1,8 +1,9 @@
 import { output, type PlannedStep, type StepName } from '../plan.ts';
-import { machinesOf, type ZoneLayout } from './layout.ts';
+import { machinesOf, type MachinePlan, type ZoneLayout } from './layout.ts';
 import { DELEGATION_TTL_SECONDS, delegationSetReference } from './naming.ts';
 import { borderAddress } from './network-steps.ts';
 import { privateZoneSteps } from './private-names.ts';
+import { aliasOf } from './balancers.ts';
 
 const DELEGATION_SET: StepName<'delegation-set'> = 'dns/delegation-set';
 export const HOSTED_ZONE: StepName<'hosted-zone'> = 'dns/hosted-zone';
@@ -38,6 +39,7 @@ export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
     plan: { domain: layout.domain, delegationSetId: output(DELEGATION_SET) },
   },
   publicNames(layout),
+  ...apiName(layout),
   ...delegation(layout),
   ...privateZoneSteps(layout),
 ];
@@ -62,7 +64,9 @@ function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {
           name,
           type: 'A' as const,
           ttlSeconds,
-          values: borders.map(({ slot }) => addressOf(slot)),
+          ...(spec.border.loadBalancer
+            ? aliasOf('border')
+            : { values: borders.map(({ slot }) => addressOf(slot)) }),
         })),
         ...borders.map(({ name, slot }) => ({
           name: `${name}.${domain}`,
@@ -73,6 +77,45 @@ function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {
       ],
     },
   };
+}
+
+function apiName({ spec, domain }: ZoneLayout): PlannedStep[] {
+  if (spec.api?.by !== 'load-balancer') return [];
+  const name = `director.${domain}`;
+  const records = [{ name, type: 'A' as const, ttlSeconds: spec.dns.ttlSeconds, ...aliasOf('director') }];
+  const plan = { hostedZoneId: output(HOSTED_ZONE), records };
+  return [
+    {
+      step: 'dns/api',
+      kind: 'dns-records',
+      name: domain,
+      role: 'director',
+      summary: `writing the name ${name}`,
+      plan,
+    },
+  ];
+}
+
+/** Without a load balancer each director has records of its own, which come and go with it. */
+export function directorNames(
+  { spec, domain }: ZoneLayout,
+  { name, role, privateIp }: MachinePlan,
+  after: string,
+): PlannedStep[] {
+  if (spec.api?.by !== 'dns' || role !== 'director') return [];
+  const record = { type: 'A', ttlSeconds: spec.dns.ttlSeconds, values: [privateIp] } as const;
+  const records = [
+    { ...record, name: `${name}.${domain}` },
+    { ...record, name: `director.${domain}`, weighted: { identifier: name, weight: 1 } },
+  ];
+  return [
+    {
+      ...{ step: `machines/${name}/api-names`, kind: 'dns-records', name: `${domain}-${name}`, role },
+      summary: `leading director.${domain} to ${name}`,
+      plan: { hostedZoneId: output(HOSTED_ZONE), records },
+      after: [after],
+    },
+  ];
 }
 
 function delegation(layout: ZoneLayout): PlannedStep[] {

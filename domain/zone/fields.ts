@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { DIRECTOR_SLOTS } from './addresses.ts';
 import { contains, formatCidr, parseCidr, type Cidr } from '../network/cidr.ts';
 
 /** Fields of a zone's specification whose rules are worth a name. Each says in its own words what it expects. */
@@ -22,14 +21,15 @@ export const notYet = (what: string) =>
     .meta({ description: `Not supported yet: ${what.replace(/ (is|are)$/, '')}.` });
 
 /** Two vote no better than one: without either of them nothing is decided. */
-const DIRECTORS = [1, DIRECTOR_SLOTS];
+const DIRECTORS = [1, 3, 5];
 export const directorCount = z
-  .number({ error: DIRECTORS.join(' or ') })
-  .refine((count) => DIRECTORS.includes(count), { error: DIRECTORS.join(' or ') })
+  .number({ error: '1, 3 or 5' })
+  .refine((count) => DIRECTORS.includes(count), { error: '1, 3 or 5' })
   .default(1)
   .meta({
     enum: DIRECTORS,
-    description: 'In an availability zone each; the zone outlives the loss of one of three.',
+    description:
+      'Spread over the availability zones; the zone outlives the loss of one of three, or two of five.',
   });
 
 export const monitoring = z.boolean().optional().meta({

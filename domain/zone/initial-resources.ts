@@ -1,20 +1,38 @@
 /** What a zone's Kubernetes begins with: objects that are applied once the zone works, and waited for before it counts as up. */
 import { z } from 'zod';
 import { text } from './fields.ts';
+import { CLOUD_ROLES } from './cloud-roles.ts';
 
 const NAME = /^[a-z]([a-z0-9-]{0,51}[a-z0-9])?$/;
 
-const source = z.strictObject({
-  name: text(NAME, 'lower-case letters, digits and dashes, at most 53, e.g. "metrics-server"'),
-  path: text(/\S/, 'the path of a manifest, or of a folder of them, relative to this file'),
-  namespace: text(NAME, 'the name of a namespace, e.g. "kube-system"')
-    .default('default')
-    .meta({ description: 'Of what names none. Made, where no manifest makes it.' }),
-});
+const source = z
+  .strictObject({
+    name: text(NAME, 'lower-case letters, digits and dashes, at most 53, e.g. "metrics-server"'),
+    path: text(/\S/, 'the path of a manifest, or of a folder of them, relative to this file').optional(),
+    chart: text(
+      /^[^\s-]\S*$/,
+      'a Helm chart: its folder or archive, relative to this file, or an oci:// or https:// URL',
+    ).optional(),
+    values: z.record(z.string(), z.json()).optional().meta({ description: 'Of the chart; nothing secret.' }),
+    role: z.enum(CLOUD_ROLES).optional().meta({
+      description:
+        'Workers may do in AWS what this controller needs; pods with "hostNetwork" have their credentials.',
+    }),
+    namespace: text(NAME, 'the name of a namespace, e.g. "kube-system"')
+      .default('default')
+      .meta({ description: 'Of what names none. Made, where no manifest makes it.' }),
+  })
+  .refine(({ path, chart }) => (path === undefined) !== (chart === undefined), {
+    error: 'exactly one of path, chart',
+  })
+  .refine(({ chart, values }) => chart !== undefined || values === undefined, {
+    error: 'nothing: only a chart has values',
+    path: ['values'],
+  });
 export type ResourceSource = z.output<typeof source>;
 
 export const resourcesSchema = z
-  .array(source, { error: 'a list of manifests' })
+  .array(source, { error: 'a list of manifests and charts' })
   .max(50)
   .refine((all) => new Set(all.map(({ name }) => name)).size === all.length, { error: 'each name once' })
   .optional()

@@ -1,15 +1,16 @@
-import { InvalidInput, ZonewrightError } from '../errors.ts';
+import { ZonewrightError } from '../errors.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { MachineRole } from '../pki/facts.ts';
 import { dependenciesOf, output, type PlannedStep } from '../plan.ts';
-import { DIRECTOR_SLOTS, nodePodRanges, slotsOf } from './addresses.ts';
+import { asHost, mustTakeHost } from './host-steps.ts';
+import type { Host } from './hosts.ts';
+import { poolFor, slotFor } from './join-slot.ts';
 import { joiningConfig, withMembers } from './director-steps.ts';
-import { layOutMachines, placeMachine, type MachinePlan, type ZoneLayout } from './layout.ts';
+import { layOutMachines, placeHost, placeMachine, type MachinePlan, type ZoneLayout } from './layout.ts';
 import { succeedingLabels } from './label.ts';
 import { instanceStep, machineSteps, nodeNameOf, nodeStep, type UserDataOf } from './machine-steps.ts';
 import { machineFolder, machineNamed } from './machine-names.ts';
 import { borderAddressSteps } from './network-steps.ts';
-import type { ZoneSpec } from './spec.ts';
 import {
   aboutZone,
   mustBeActive,
@@ -19,6 +20,7 @@ import {
   type ZoneAbout,
   type ZoneManifest,
 } from './manifest.ts';
+import { tagged } from './tagged-steps.ts';
 
 /** Roles that a machine can join an existing zone in. */
 export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];
@@ -30,6 +32,8 @@ export interface JoinRequest {
   readonly machine?: string | undefined;
   /** Place of the pool in the zone's list of workers; needed where there are several. */
   readonly pool?: number | undefined;
+  /** Where it is not EC2's. */
+  readonly host?: Host | undefined;
   /** Labels of a worker that it takes the place of: those that people gave to that one are given to it. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
@@ -72,9 +76,11 @@ export function joinSteps(about: ZoneAbout, request: JoinRequest, userDataOf: Us
       `Cannot join a machine to zone "${zone}": its manifest keeps no facts of its plan, since an earlier version made it`,
     );
   }
-  const { role } = request;
-  const slot = slotFor(about, request);
-  const placed = placeMachine(spec, role, slot, role === 'worker' ? poolFor(about, request) : 0);
+  const { role, host } = request;
+  const slot = slotFor(about, role, request.machine);
+  const placed = host
+    ? placeHost(spec, slot, host)
+    : placeMachine(spec, role, slot, role === 'worker' ? poolFor(about, request.pool) : 0);
   const machine =
     request.labels === undefined
       ? placed
@@ -88,10 +94,14 @@ export function joinSteps(about: ZoneAbout, request: JoinRequest, userDataOf: Us
   const own = machineSteps(layout, (config) =>
     userDataOf(role === 'director' ? joiningConfig(config) : config),
   ).filter(({ step }) => step.startsWith(prefix));
-  const steps = { worker: withNode, director: withMembers, border: withAddress }[role](layout, machine, own);
+  const steps = { worker: withNode, director: withMembers, border: withAddress }[role](
+    layout,
+    machine,
+    asHost(layout, machine, own),
+  );
   const made = new Set(steps.map(({ step }) => step));
   const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();
-  return { layout, machine, steps, needs };
+  return { layout, machine, steps: tagged(layout, steps), needs };
 }
 
 /**
@@ -124,6 +134,7 @@ export function planJoin(
   userDataOf: UserDataOf,
   first: readonly string[] = [],
 ): JoinPlan {
+  if (request.host) mustTakeHost(manifest, request.role, request.host);
   const about = aboutZone(manifest);
   const machines = [...about.machines, ...first];
   return joinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
@@ -153,36 +164,3 @@ const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly P
   ...borderAddressSteps({ ...layout, machines: [machine] }),
   ...steps,
 ];
-
-/** Workers that a zone has addresses for, and pod ranges. */
-export const workerSlots = ({ kubernetes }: Pick<ZoneSpec, 'kubernetes'>): number =>
-  Math.min(slotsOf('worker'), nodePodRanges(kubernetes.podCidr));
-
-function slotFor({ zone, spec, machines }: ZoneAbout, { role, machine }: JoinRequest): number {
-  const slots = { director: DIRECTOR_SLOTS, border: slotsOf('border'), worker: workerSlots(spec) }[role];
-  const taken = new Set(machines);
-  if (machine === undefined) {
-    const free = Array.from({ length: slots }, (_, at) => at).find((at) => !taken.has(`${role}-${at}`));
-    if (free !== undefined) return free;
-    throw new ZonewrightError(
-      'Conflict',
-      `Cannot join a ${role} to zone "${zone}": its ${slots} slots are taken`,
-    );
-  }
-  const named = machineNamed(machine);
-  if (named?.role !== role || named.slot >= slots) {
-    const expected = `${role}-<slot> with a slot from 0 to ${slots - 1}`;
-    throw new InvalidInput('the name of the machine', [{ path: 'machine', value: machine, expected }]);
-  }
-  if (!taken.has(machine)) return named.slot;
-  throw new ZonewrightError('Conflict', `Cannot join ${machine} to zone "${zone}": its slot is taken`);
-}
-
-function poolFor({ spec: { workers } }: ZoneAbout, { pool }: JoinRequest): number {
-  if (pool === undefined && workers.length === 1) return 0;
-  if (pool !== undefined && workers[pool] !== undefined) return pool;
-  const pools = workers.map(({ instanceType }, at) => `${at} (${instanceType})`).join(', ');
-  throw new InvalidInput('the pool of the worker', [
-    { path: 'pool', value: pool, expected: `one of ${pools}` },
-  ]);
-}

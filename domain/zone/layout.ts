@@ -4,11 +4,13 @@ import { nodePodCidr, slotAddress, zoneAddresses, type SubnetName, type ZoneAddr
 import { groupLabels, NO_PODS } from './node-labels.ts';
 import type { ZoneFacts } from './facts.ts';
 import { zoneDomain, zoneName, type ZoneSpec } from './spec.ts';
+import { OUTSIDE, type Host } from './hosts.ts';
 
 /** Where nothing else is said: a director has etcd on it, a worker the images of its pods. */
 const ROOT_GIB: Readonly<Record<MachineRole, number>> = { border: 16, director: 32, worker: 64 };
 /** etcd holds 8 GiB at most, twice while it is defragmented: https://etcd.io/docs/v3.6/dev-guide/limit/ */
 const ETCD_GIB = 20;
+const DATA_GIB = 100;
 
 /** One machine of a zone, placed. */
 export interface MachinePlan {
@@ -20,6 +22,13 @@ export interface MachinePlan {
   readonly rootVolume: Volume;
   /** Of a director whose etcd has a volume of its own. */
   readonly etcdVolume?: Volume;
+  /** Of a worker whose data outlives its machine. */
+  readonly dataVolume?: Volume;
+  readonly tenancy?: 'dedicated';
+  /** The disks of its type are mounted. */
+  readonly ephemeral?: true;
+  /** Of a worker that is not EC2's: subnet and volume mean nothing then. */
+  readonly host?: Host;
   readonly subnet: SubnetName;
   readonly availabilityZone: string;
   readonly privateIp: string;
@@ -72,6 +81,7 @@ export const addressesOf = (spec: ZoneSpec): ZoneAddresses =>
   zoneAddresses({
     environmentIndex: spec.environment.index,
     zoneIndex: spec.zone,
+    vpcCidr: spec.network.cidr,
     availabilityZones: spec.availabilityZones,
     podCidr: spec.kubernetes.podCidr,
     serviceCidr: spec.kubernetes.serviceCidr,
@@ -84,7 +94,8 @@ export const addressesOf = (spec: ZoneSpec): ZoneAddresses =>
  * @throws {RangeError} when there is no such slot or pool
  */
 export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, pool = 0): MachinePlan {
-  const { instanceType, rootVolume, labels, groups, pods } = {
+  const { instanceType, rootVolume, labels, groups, pods, tenancy, ephemeral, dataVolume } = {
+    dataVolume: undefined,
     pods: true,
     labels: {},
     groups: [],
@@ -96,6 +107,9 @@ export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, po
     slot,
     instanceType,
     rootVolume: { sizeGib: ROOT_GIB[role], ...rootVolume },
+    ...(tenancy && { tenancy }),
+    ...(ephemeral && { ephemeral }),
+    ...(dataVolume && { dataVolume: { sizeGib: DATA_GIB, ...dataVolume } }),
     ...slotAddress(addressesOf(spec), role, slot),
   };
   const { etcdVolume } = spec.director;
@@ -106,6 +120,17 @@ export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, po
   const podCidr = nodePodCidr(spec.kubernetes.podCidr, slot);
   const ofPool = { ...labels, ...groupLabels(groups), ...(pods === false ? { [NO_PODS]: 'true' } : {}) };
   return { ...machine, podCidr, labels: nodeLabels(spec, machine, ofPool) };
+}
+
+/** A host that is not EC2's in the slot of a worker, of which it has the name and the range of pods. It is of no pool. */
+export function placeHost(spec: ZoneSpec, slot: number, host: Host): MachinePlan {
+  const { name, role, subnet } = placeMachine(spec, 'worker', slot);
+  const machine = { name, role, slot, subnet, rootVolume: {}, ...OUTSIDE, privateIp: host.address, host };
+  return {
+    ...machine,
+    podCidr: nodePodCidr(spec.kubernetes.podCidr, slot),
+    labels: nodeLabels(spec, machine, {}),
+  };
 }
 
 function sizeOf(spec: ZoneSpec, role: MachineRole, pool: number) {
@@ -139,3 +164,9 @@ export function apiEndpoint(layout: ZoneLayout): string {
   const [first] = machinesOf(layout, 'director');
   return `https://${first?.privateIp ?? layout.addresses.apiServiceIp}:6443`;
 }
+
+/** Whether AWS places load balancers in its public subnets: its own, or those of its cluster. */
+export const hasBalancers = ({ spec: { border, api, resources = [] } }: ZoneLayout): boolean =>
+  border.loadBalancer === true ||
+  api?.by === 'load-balancer' ||
+  resources.some(({ role }) => role === 'cloud-controller');

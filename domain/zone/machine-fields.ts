@@ -1,34 +1,65 @@
 import { z } from 'zod';
-import { etcdVolume, rootVolume } from '../volume.ts';
+import { dataVolume, etcdVolume, rootVolume } from '../volume.ts';
 import { slotsOf } from './addresses.ts';
 import { anyRange, directorCount, groupName, instanceType, labels, notYet, wholeNumber } from './fields.ts';
 
-/** What a zone's file says of its machines, by role. */
-export const border = z.strictObject({
+const hardware = {
   instanceType,
   rootVolume: rootVolume.optional(),
+  tenancy: z.literal('dedicated', { error: '"dedicated", or nothing for shared hardware' }).optional(),
+  ephemeral: z.literal(true, { error: 'true, or nothing' }).optional().meta({
+    description:
+      'The NVMe disks that come with its type are /srv/scratch/0, /srv/scratch/1 …; empty after each stop.',
+  }),
+  spot: notYet('spot instances are'),
+};
+
+/** Each has a route in every table: https://docs.aws.amazon.com/vpc/latest/userguide/amazon-vpc-limits.html */
+const MOST_WORKERS = 990;
+
+/** What a zone's file says of its machines, by role. */
+export const border = z.strictObject({
+  ...hardware,
   count: wholeNumber(1, slotsOf('border'))
     .default(1)
     .meta({ description: 'Spread over the availability zones; each has a reserved address.' }),
   /** TCP ports open to everybody. */
   publicPorts: z.array(wholeNumber(1, 65_535)).max(20).default([80, 443]),
+  loadBalancer: z.literal(true, { error: 'true, or nothing' }).optional().meta({
+    description:
+      'Public names lead to a network load balancer, which passes a dead border by within seconds.',
+  }),
   /** Who may reach ssh; nobody by default. */
   sshFrom: z.array(anyRange).max(20).default([]),
-  spot: notYet('spot instances are'),
 });
 
 export const director = z.strictObject({
-  instanceType,
-  rootVolume: rootVolume.optional(),
+  ...hardware,
   etcdVolume: etcdVolume.optional(),
   count: directorCount,
-  spot: notYet('spot instances are'),
 });
 
+export const api = z
+  .strictObject({
+    by: z.enum(['load-balancer', 'dns'], { error: '"load-balancer" or "dns"' }).meta({
+      description:
+        'A network load balancer in the internet; or the private addresses of the directors, for networks that are connected.',
+    }),
+    from: z
+      .array(anyRange, { error: 'a list of ranges that may reach it, e.g. [192.0.2.0/24]' })
+      .min(1)
+      .max(20),
+  })
+  .optional()
+  .meta({
+    description:
+      'The API server at https://director.<domain>:6443; without it people reach it by "zone tunnel" only.',
+  });
+
 const pool = z.strictObject({
-  instanceType,
-  rootVolume: rootVolume.optional(),
-  count: wholeNumber(1, slotsOf('worker')),
+  ...hardware,
+  dataVolume: dataVolume.optional(),
+  count: wholeNumber(1, MOST_WORKERS),
   pods: z.boolean().optional().meta({
     description:
       'false: machines that are named, watched and replaced, and are given no services and no pods: for databases.',
@@ -39,7 +70,6 @@ const pool = z.strictObject({
     .max(20)
     .default([])
     .meta({ description: 'Groups that these workers are in: what "scheduling_group" of services names.' }),
-  spot: notYet('spot instances are'),
 });
 
 export const workers = z

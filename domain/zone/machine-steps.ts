@@ -1,11 +1,12 @@
 import type { MachineConfigInput } from '../machine-config.ts';
+import { hostsFact } from '../machines/host-relay.ts';
 import { monitoringFact } from '../machines/monitoring.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY } from '../pki/authorities.ts';
 import { nodeName, type MachineRole } from '../pki/facts.ts';
 import { output, type Output, type PlannedStep, type StepName } from '../plan.ts';
 import { authoritiesFolder, authorityStep, profileStep, roleStep } from './access-steps.ts';
 import { machineConfig } from './configuration.ts';
-import { namingSteps } from './dns-steps.ts';
+import { directorNames, namingSteps } from './dns-steps.ts';
 import { machinesOf, type MachinePlan, type ZoneLayout } from './layout.ts';
 import {
   borderAddress,
@@ -43,6 +44,7 @@ export const machineSteps = (layout: ZoneLayout, userDataOf: UserDataOf): Planne
     ...(machine.role === 'border' ? [elasticIp(layout, machine)] : []),
     ...privateNameSteps(layout, machine, output(instanceStep(machine.name))),
     certificates(layout, machine),
+    ...directorNames(layout, machine, certificatesStep(machine.name)),
     ...podRoutes(layout, machine),
     ...(machine.role === 'director' ? [] : [discovery(layout, machine)]),
     ...(machine.role === 'worker' ? [admission(layout, machine)] : []),
@@ -51,7 +53,7 @@ export const machineSteps = (layout: ZoneLayout, userDataOf: UserDataOf): Planne
 const nameOf = ({ domain }: ZoneLayout, { name }: MachinePlan): string => `${domain}-${name}`;
 
 function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: UserDataOf): PlannedStep {
-  const { name, role, subnet, privateIp, instanceType, rootVolume } = machine;
+  const { name, role, subnet, privateIp, instanceType, rootVolume, tenancy, ephemeral } = machine;
   return {
     step: instanceStep(name),
     kind: 'instance',
@@ -62,6 +64,8 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: UserData
       imageId: layout.facts.imageId,
       instanceType,
       root: { encrypted: true, volume: rootVolume },
+      ...(tenancy && { tenancy }),
+      ...(ephemeral && { ephemeral }),
       ...takenFromSlot(machine),
       subnetId: output(subnetStep(subnet)),
       privateIp,
@@ -113,6 +117,7 @@ const certificates = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => 
       privateIp: machine.privateIp,
       serviceCidr: layout.addresses.serviceCidr,
       ...monitoringFact(layout.spec),
+      ...hostsFact(layout.spec),
     },
   },
   after: [

@@ -1,7 +1,7 @@
 import { output, type PlannedStep, type StepName } from '../plan.ts';
 import { aclEntries } from './acl.ts';
-import { LETTERS } from './addresses.ts';
-import { machinesOf, type ZoneLayout } from './layout.ts';
+import { borderRanges, LETTERS, natIp } from './addresses.ts';
+import { hasBalancers, machinesOf, type ZoneLayout } from './layout.ts';
 
 export type Letter = (typeof LETTERS)[number];
 
@@ -40,7 +40,12 @@ export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
     kind: 'subnet',
     name: `${layout.domain}-${name}`,
     summary: `creating subnet ${name} ${cidr} in ${availabilityZone}`,
-    plan: { vpcId: output(VPC), cidr, availabilityZone },
+    plan: {
+      vpcId: output(VPC),
+      cidr,
+      availabilityZone,
+      ...(name.startsWith('public') && hasBalancers(layout) ? { reserved: borderRanges(cidr) } : {}),
+    },
   })),
   ...borderAddressSteps(layout),
   ...aclSteps(layout),
@@ -86,7 +91,7 @@ function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
 }
 
 /** Letters of the availability zones with a NAT gateway. */
-const natLetters = ({ spec }: ZoneLayout): readonly Letter[] =>
+export const natLetters = ({ spec }: Pick<ZoneLayout, 'spec'>): readonly Letter[] =>
   spec.network.nat === 'single' ? ['a'] : LETTERS;
 
 /** Letter of the NAT gateway through which a private subnet reaches the world. @param nats letters of those there are */
@@ -110,6 +115,7 @@ const natSteps = (layout: ZoneLayout): PlannedStep[] =>
       plan: {
         subnetId: output(subnetStep(`public-${letter}`)),
         allocationId: output(natAddress(letter)),
+        privateIp: natIp(layout.addresses, LETTERS.indexOf(letter)),
       },
       // EC2 lets a NAT gateway fail whose VPC has no internet gateway yet.
       after: [GATEWAY],

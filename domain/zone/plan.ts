@@ -11,6 +11,8 @@ import { machineSteps, type UserDataOf } from './machine-steps.ts';
 import { networkSteps } from './network-steps.ts';
 import { securityGroupSteps } from './security-groups.ts';
 import type { ZoneSpec } from './spec.ts';
+import { tagged } from './tagged-steps.ts';
+import { balancerSteps } from './balancers.ts';
 
 export { zoneFactsSchema, type ZoneFacts } from './facts.ts';
 export type { DelegationGate, HealthGate, ZoneGate } from './gates.ts';
@@ -58,14 +60,15 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: UserDataO
     imageId: facts.imageId,
     addresses: layout.addresses,
     machines: layout.machines,
-    steps: [
+    steps: tagged(layout, [
       ...networkSteps(layout),
       ...securityGroupSteps(layout),
+      ...balancerSteps(layout),
       ...accessSteps(layout),
       ...authoritySteps(layout),
       ...dnsSteps(layout),
       ...machineSteps(layout, userDataOf),
-    ],
+    ]),
     gates: zoneGates(layout),
     ...(spec.selfReplace === undefined ? {} : { selfReplace: spec.selfReplace }),
     ...(facts.resources === undefined ? {} : { resources: facts.resources }),

@@ -1,17 +1,20 @@
 /** Which pool each worker of a zone belongs to, by what the manifest says of it. */
-import { canonicalJson } from '../hash.ts';
+import { isSame } from '../services/same.ts';
 import type { PlanOf } from '../resources/index.ts';
 import { machineNamed } from './machine-names.ts';
 import { placeMachine } from './layout.ts';
 import { instanceStep } from './machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest } from './manifest.ts';
 import { carriesPods, groupLabels } from './node-labels.ts';
-import { labelsOf } from './replace.ts';
+import { hasDataOf, labelsOf } from './replace.ts';
+import { isHost } from './hosts.ts';
 
 /** Workers that no pool has room for, or that are not as theirs says, and the pools that lack a worker. */
 export function compareWorkers(next: ZoneManifest): {
   readonly leaving: string[];
   readonly lacking: number[];
+  /** The pool of each that stays. */
+  readonly pools: ReadonlyMap<string, number>;
 } {
   const { workers } = next.spec;
   const room = workers.map(({ count }) => count);
@@ -19,22 +22,28 @@ export function compareWorkers(next: ZoneManifest): {
     workers.flatMap((_, pool) =>
       isAsPlaced(next, machine, pool) && bearsLabels(next, machine, pool) ? [pool] : [],
     );
-  const take = (pools: readonly number[]): boolean => {
+  const taken = new Map<string, number>();
+  const take = (machine: string, pools: readonly number[]): boolean => {
     const pool = pools.find((one) => (room[one] ?? 0) > 0);
-    if (pool !== undefined) room[pool] = (room[pool] ?? 0) - 1;
-    return pool !== undefined;
+    if (pool === undefined) return false;
+    room[pool] = (room[pool] ?? 0) - 1;
+    taken.set(machine, pool);
+    return true;
   };
   // Pools of one type are told apart by their labels: the more a pool has, the surer it is.
   const surest = (pools: readonly number[]) =>
     pools.toSorted((a, b) => labelsIn(next, b).length - labelsIn(next, a).length);
-  const others = workersOf(next).filter((machine) => !take(surest(claims(machine))));
+  const others = workersOf(next).filter(
+    (machine) => !isHost(instanceOf(next, machine)) && !take(machine, surest(claims(machine))),
+  );
   // Whose labels people have changed is of no pool by them.
   const any = (machine: string) =>
     workers.flatMap((_, pool) => (isAsPlaced(next, machine, pool) ? [pool] : []));
-  const left = others.filter((machine) => claims(machine).length > 0 || !take(any(machine)));
+  const left = others.filter((machine) => claims(machine).length > 0 || !take(machine, any(machine)));
   const isLike = (machine: string): boolean => any(machine).length > 0;
   return {
     leaving: [...left.filter((one) => !isLike(one)), ...left.filter(isLike).toReversed()],
+    pools: taken,
     lacking: room.flatMap((free, pool) => Array.from({ length: free }, () => pool)),
   };
 }
@@ -59,16 +68,20 @@ export function isAsPlaced(next: ZoneManifest, machine: string, pool = 0): boole
   const is = planOfInstance(next, machine);
   if (is === undefined || instanceOf(next, machine) === undefined) return false;
   const { role = 'worker', slot = 0 } = machineNamed(machine) ?? {};
-  const { instanceType, rootVolume, labels } = placeMachine(spec, role, slot, pool);
+  const { instanceType, rootVolume, labels, tenancy, ephemeral } = placeMachine(spec, role, slot, pool);
   if (carriesPods(labels) !== carriesPods(labelsOf(machine, next.made))) return false;
-  const wanted = { instanceType, imageId, volume: rootVolume };
   return (
-    canonicalJson(wanted) ===
-    canonicalJson({
-      instanceType: is.instanceType,
-      imageId: is.imageId,
-      volume: is.root?.volume ?? rootVolume,
-    })
+    (role !== 'worker' || hasDataOf(next, machine, pool)) &&
+    isSame(
+      { instanceType, imageId, volume: rootVolume, tenancy, ephemeral },
+      {
+        instanceType: is.instanceType,
+        imageId: is.imageId,
+        volume: is.root?.volume ?? rootVolume,
+        tenancy: is.tenancy,
+        ephemeral: is.ephemeral,
+      },
+    )
   );
 }
 

@@ -6,6 +6,8 @@ import { selfReplaceText } from './machine-fields.ts';
 import { manifestKey } from './manifest.ts';
 import { namingLines, type Naming } from './naming.ts';
 import type { MachinePlan, ZoneGate, ZonePlan } from './plan.ts';
+import { labelLines, portLines, roleLines } from './touches.ts';
+import { companionsOf } from './versions.ts';
 
 const GROUPS = {
   network: 'Network',
@@ -18,12 +20,18 @@ const GROUPS = {
 /** What a plan meets, as far as it is known. */
 export interface Surroundings {
   readonly naming?: Naming;
+  /** Of Kubernetes. */
+  readonly version?: string;
   /** What the account will have then of what it may have: `VPCs 3 of 5`. */
   readonly quotas?: string;
 }
 
 /** A plan as a person reads it before approving it: addresses, machines, and what is made, counted by group. */
-export function printPlan(plan: ZonePlan, costs: Costs, { naming, quotas = '' }: Surroundings = {}): string {
+export function printPlan(
+  plan: ZonePlan,
+  costs: Costs,
+  { naming, version, quotas = '' }: Surroundings = {},
+): string {
   const { zone, domain, region, accountId, bucket, imageId, addresses, machines, steps, gates, hash } = plan;
   const { resources: initial = [] } = plan;
   const blocks = [
@@ -31,6 +39,13 @@ export function printPlan(plan: ZonePlan, costs: Costs, { naming, quotas = '' }:
       `Zone ${domain} in ${region}, account ${accountId}`,
       `  manifest  s3://${bucket}/${manifestKey(zone)}, to be begun`,
       `  image     ${imageId}`,
+      ...(version === undefined
+        ? []
+        : [
+            `  versions  ${Object.entries({ Kubernetes: version, ...companionsOf(version) })
+              .map((one) => one.join(' '))
+              .join(', ')}`,
+          ]),
       `  VPC       ${addresses.vpcCidr}`,
       `  pods      ${addresses.podCidr}, services ${addresses.serviceCidr}`,
       `  costs     ${costsText(costs)}`,
@@ -40,6 +55,9 @@ export function printPlan(plan: ZonePlan, costs: Costs, { naming, quotas = '' }:
     ],
     ['Subnets', ...columns(addresses.subnets.map((each) => [each.name, each.cidr, each.availabilityZone]))],
     ['Instances', ...columns(machines.map(machineColumns))],
+    ...added('Ports', portLines(plan)),
+    ...added('Roles', roleLines(plan)),
+    ...added('Labels and tags', labelLines(plan)),
     ...Object.entries(GROUPS).flatMap(([group, title]) => groupBlock(group, title, steps)),
     ...(initial.length === 0
       ? []
@@ -51,12 +69,25 @@ export function printPlan(plan: ZonePlan, costs: Costs, { naming, quotas = '' }:
   return `${blocks.map((lines) => lines.join('\n')).join('\n\n')}\n`;
 }
 
-const machineColumns = ({ name, instanceType, availabilityZone, privateIp, podCidr }: MachinePlan) => [
+const added = (title: string, lines: readonly string[]): string[][] =>
+  lines.length === 0 ? [] : [[title, ...lines.map((line) => `  + ${line}`)]];
+
+const machineColumns = ({
+  name,
+  instanceType,
+  availabilityZone,
+  privateIp,
+  podCidr,
+  ...machine
+}: MachinePlan) => [
   name,
   instanceType,
   availabilityZone,
   privateIp,
   ...(podCidr === undefined ? [] : [`pods ${podCidr}`]),
+  ...(machine.tenancy ? [machine.tenancy] : []),
+  ...(machine.dataVolume ? [`/srv/data ${machine.dataVolume.sizeGib} GiB`] : []),
+  ...(machine.ephemeral ? ['/srv/scratch'] : []),
 ];
 
 /** `Network: 31 to make`, and how many of each kind. */

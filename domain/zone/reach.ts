@@ -1,7 +1,8 @@
 import { machineNamed } from './machine-names.ts';
-import { LETTERS, zoneCidr } from './addresses.ts';
+import { LETTERS } from './addresses.ts';
 import { machineNames, refsOf, type ZoneManifest } from './manifest.ts';
 import { borderAddress, natAddress, type Letter } from './network-steps.ts';
+import { addressesOf } from './layout.ts';
 
 /** By which addresses the world and a zone reach each other. */
 export interface ZoneReach {
@@ -34,6 +35,6 @@ export function reachOf(manifest: ZoneManifest): ZoneReach {
     leavesBy: Object.fromEntries(
       LETTERS.flatMap((letter) => addressAt(natAddress(letter)).map((address) => [letter, address])),
     ),
-    network: zoneCidr(spec.environment.index, spec.zone),
+    network: addressesOf(spec).vpcCidr,
   };
 }

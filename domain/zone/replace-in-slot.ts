@@ -2,7 +2,7 @@ import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { MachineRole } from '../pki/facts.ts';
 import { dependenciesOf, type PlannedStep } from '../plan.ts';
 import type { Kind } from '../resources/index.ts';
-import { joinPlan, joinSteps, type JoinPlan } from './join.ts';
+import { joinPlan, joinSteps, type JoinPlan, type JoinRequest } from './join.ts';
 import { machineNamed } from './machine-names.ts';
 import type { UserDataOf } from './machine-steps.ts';
 import { aboutZone, type ManifestEntry, type ZoneManifest } from './manifest.ts';
@@ -15,6 +15,9 @@ const OF_MACHINE: readonly Kind[] = [
   'dns-records',
   'elastic-ip-association',
   'discovery-member',
+  'route',
+  'node',
+  'node-admission',
 ];
 
 export interface InSlotPlan {
@@ -25,27 +28,29 @@ export interface InSlotPlan {
   readonly hash: string;
 }
 
-/** True for a director whose address and data outlive its machine, and for a border, whose addresses do. */
+/** True for a director or a worker whose data outlives its machine, and for a border, whose addresses do. */
 export const hasSlot = (parts: readonly ManifestEntry[]): boolean =>
   parts.some(({ kind, ref }) => ['data-volume', 'elastic-ip'].includes(kind) && ref !== undefined);
 
 /**
- * Plans another machine for the slot of a director or a border: the old one goes first, since two cannot have one address. The next
+ * Plans another machine for a slot: the old one goes first, since two cannot have one address. The next
  * director finds the data of etcd and is the same member.
  *
  * @param parts everything that the manifest lists of the slot; its machine may be gone
+ * @param like what a worker is to be
  */
 export function planInSlot(
   manifest: ZoneManifest,
   parts: readonly ManifestEntry[],
   request: Omit<RemoveRequest, 'last'>,
   userDataOf: UserDataOf,
+  like: Pick<JoinRequest, 'pool' | 'labels'> = {},
 ): InSlotPlan {
   const about = aboutZone(manifest);
   const { machine } = request;
   const others = about.machines.filter((name) => name !== machine);
   const role = machineNamed(machine)?.role ?? 'director';
-  const all = joinSteps({ ...about, machines: others }, { role, machine }, userDataOf);
+  const all = joinSteps({ ...about, machines: others }, { role, machine, ...like }, userDataOf);
   const join = joinPlan({ ...all, ...madeAnew(all.steps) }, manifest.made);
   const going = parts.filter(({ kind }) => OF_MACHINE.includes(kind));
   const remove = planRemove(about, parts, { ...request, last: true }, going);

@@ -5,7 +5,7 @@ import { provenSnapshot } from './proven-snapshot.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import { dependenciesOf, output, type PlannedStep, type StepName } from '../plan.ts';
 import { roleStep } from './access-steps.ts';
-import { DIRECTOR_SLOTS } from './addresses.ts';
+import { directorSlots } from './addresses.ts';
 import { machineFolder, machineNamed } from './machine-names.ts';
 import { layOutMachines, placeMachine, type MachinePlan } from './layout.ts';
 import { certificatesStep, instanceStep, machineSteps, type UserDataOf } from './machine-steps.ts';
@@ -19,6 +19,7 @@ import {
   type ZoneAbout,
   type ZoneManifest,
 } from './manifest.ts';
+import { tagged } from './tagged-steps.ts';
 
 /** What a zone's etcd is brought back from, and on which machine. Plain JSON. */
 export interface RestorePlan {
@@ -107,7 +108,7 @@ function oldDirector({ zone, machines }: ZoneAbout, parts: readonly ManifestEntr
 }
 
 function freshDirector({ zone, spec, machines }: ZoneAbout): MachinePlan {
-  const free = Array.from({ length: DIRECTOR_SLOTS }, (_, slot) => slot).find(
+  const free = Array.from({ length: directorSlots(spec) }, (_, slot) => slot).find(
     (slot) => !machines.includes(`director-${slot}`),
   );
   if (free !== undefined) return placeMachine(spec, 'director', free);
@@ -141,7 +142,7 @@ function directorSteps(
   ).filter(({ step }) => step.startsWith(machineFolder(machine.name)));
   const common = { name: `${layout.domain}-${machine.name}`, role: 'director' };
   return [
-    ...own,
+    ...tagged(layout, own),
     {
       ...common,
       step: haltStep(old.machine),

@@ -6,13 +6,22 @@ import type { PlanOf } from '../resources/index.ts';
 export type Rule = Planned<PlanOf<'security-group-rules'>>['ingress'][number];
 export type Peer = Rule['peer'];
 
-export const securityGroupStep = (role: MachineRole): StepName<'security-group'> =>
+export interface Rules {
+  readonly ingress: readonly Rule[];
+  readonly egress: readonly Rule[];
+}
+
+export type Balanced = Exclude<MachineRole, 'worker'>;
+/** What has a security group. */
+export type Grouped = MachineRole | `${Balanced}-balancer`;
+
+export const securityGroupStep = (role: Grouped): StepName<'security-group'> =>
   `network/security-group-${role}`;
-export const rulesStep = (role: MachineRole): StepName<'security-group-rules'> =>
+export const rulesStep = (role: Grouped): StepName<'security-group-rules'> =>
   `network/security-group-rules-${role}`;
 
 export const WORLD: Peer = { cidr: '0.0.0.0/0' };
-export const group = (role: MachineRole): Peer => ({ securityGroupId: output(securityGroupStep(role)) });
+export const group = (role: Grouped): Peer => ({ securityGroupId: output(securityGroupStep(role)) });
 
 export const tcp = (port: number, peer: Peer, description: string): Rule => ({
   protocol: 'tcp',

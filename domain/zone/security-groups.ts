@@ -1,23 +1,13 @@
-import { output, type PlannedStep } from '../plan.ts';
+import type { PlannedStep } from '../plan.ts';
 import type { MachineRole } from '../pki/facts.ts';
 import { ROLES } from '../pki/facts.ts';
 import type { ZoneLayout } from './layout.ts';
 import { logs, monitored } from './monitoring-rules.ts';
-import { VPC } from './network-steps.ts';
-import {
-  everything,
-  group,
-  names,
-  type Peer,
-  type Rule,
-  rulesStep,
-  securityGroupStep,
-  tcp,
-  udp,
-  WORLD,
-} from './rules.ts';
+import { apiFromOutside, API_PORT as API, balancedIn, balancerRules } from './balancers.ts';
+import { groupSteps, withHosts } from './group-steps.ts';
+import { everything, group, names, type Peer, type Rule, type Rules, tcp, udp, WORLD } from './rules.ts';
+import { RELAY } from '../machines/host-relay.ts';
 
-const API = 6443;
 const ETCD_CLIENT = 2379;
 const ETCD_PEER = 2380;
 const DISCOVERY_CLIENT = 2389;
@@ -25,35 +15,13 @@ const DISCOVERY_PEER = 2390;
 const KUBELET = 10_250;
 const SSH = 22;
 
-interface Rules {
-  readonly ingress: readonly Rule[];
-  readonly egress: readonly Rule[];
-}
-
-/** A group for each role, and what it may hear and say. Groups refer to each other, so their rules come after all. */
-export const securityGroupSteps = (layout: ZoneLayout): PlannedStep[] =>
-  ROLES.flatMap((role): PlannedStep[] => [
-    {
-      step: securityGroupStep(role),
-      kind: 'security-group',
-      name: `${layout.domain}-${role}`,
-      role,
-      summary: `creating security group ${role}`,
-      plan: {
-        vpcId: output(VPC),
-        groupName: `${layout.domain}-${role}`,
-        description: `Machines of role ${role} of ${layout.domain}`,
-      },
-    },
-    {
-      step: rulesStep(role),
-      kind: 'security-group-rules',
-      name: `${layout.domain}-${role}`,
-      role,
-      summary: `setting the rules of security group ${role}`,
-      plan: { groupId: output(securityGroupStep(role)), ...RULES[role](layout) },
-    },
-  ]);
+/** A group for each role and load balancer, and what it may hear and say. */
+export const securityGroupSteps = (layout: ZoneLayout): PlannedStep[] => [
+  ...ROLES.flatMap((role) => groupSteps(layout, role, withHosts(layout, RULES[role](layout)))),
+  ...balancedIn(layout).flatMap((role) =>
+    groupSteps(layout, `${role}-balancer`, balancerRules(layout, role)),
+  ),
+];
 
 const RULES: Readonly<Record<MachineRole, (layout: ZoneLayout) => Rules>> = {
   border: borderRules,
@@ -82,6 +50,7 @@ function borderRules(layout: ZoneLayout): Rules {
       ...[...new Set(spec.border.sshFrom)].map((cidr) => tcp(SSH, { cidr }, 'ssh')),
       ...(['director', 'worker'] as const).flatMap((role) => names(group(role))),
       ...names(pods(layout)),
+      ...(spec.hosts ? [tcp(RELAY.port, { cidr: spec.hosts.cidr }, 'zone store, for hosts')] : []),
       ...ROLES.flatMap((role) => logs(layout, group(role))),
     ],
     egress: [
@@ -127,6 +96,7 @@ function directorRules(layout: ZoneLayout): Rules {
       ...members,
       tcp(API, group('border'), 'API server'),
       tcp(API, group('worker'), 'API server'),
+      ...apiFromOutside(layout),
       // Pods keep their own address on the way, which no security group is known for.
       tcp(API, pods(layout), 'API server, from pods'),
       tcp(ETCD_CLIENT, group('border'), 'health of etcd'),
@@ -142,6 +112,7 @@ function directorRules(layout: ZoneLayout): Rules {
       ...names(group('border')),
       ...logs(layout, group('border')),
       tcp(KUBELET, group('worker'), 'kubelet: exec and logs'),
+      everything(pods(layout), 'pods: webhooks and aggregated APIs'),
     ],
   };
 }
@@ -150,6 +121,7 @@ function workerRules(layout: ZoneLayout): Rules {
   return {
     ingress: [
       tcp(KUBELET, group('director'), 'kubelet: exec and logs'),
+      everything(group('director'), 'pods, from API servers'),
       // To pods; a rule cannot tell them from the node they are on. Kubelet and ssh are among it.
       everything(group('border'), 'pods, from the router'),
       everything(group('worker'), 'pods, from nodes'),

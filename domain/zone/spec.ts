@@ -9,9 +9,11 @@ import { alertsSchema } from './alerts.ts';
 import { disagreements } from './agreement.ts';
 import { domainName, labels, monitoring, notYet, privateRange, router, text, wholeNumber } from './fields.ts';
 import { resourcesSchema } from './initial-resources.ts';
-import { border, director, selfReplace, workers } from './machine-fields.ts';
+import { api, border, director, selfReplace, workers } from './machine-fields.ts';
 import { signInSchema } from './sign-in.ts';
 import { KUBERNETES_VERSIONS } from './versions.ts';
+import { tagsSchema } from './tags.ts';
+import { hostsSchema } from './hosts.ts';
 
 const environment = z.strictObject({
   /** As people call it; what tells environments apart is their domain. */
@@ -55,6 +57,10 @@ const network = z
       })
       .default('single')
       .meta({ enum: [...NAT] }),
+    cidr: privateRange(20, 23, '10.20.0.0/20').optional().meta({
+      description:
+        'Range of the VPC instead of the /23 that the indices give, which has room for 129 workers.',
+    }),
     acl: aclSchema,
     ipv6: notYet('IPv6 is'),
   })
@@ -104,7 +110,9 @@ const fields = z.strictObject({
   network,
   border,
   director,
+  api,
   workers,
+  hosts: hostsSchema,
   selfReplace,
   dns,
   https: httpsSchema,
@@ -114,6 +122,7 @@ const fields = z.strictObject({
   router,
   alerts: alertsSchema,
   resources: resourcesSchema,
+  tags: tagsSchema,
   labels: labels.meta({ description: 'Labels of every node of the zone.' }),
 });
 

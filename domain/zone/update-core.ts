@@ -1,5 +1,5 @@
 /** How the directors and the borders of a zone come to be what its file says: one at a time, so that the others serve. */
-import { DIRECTOR_SLOTS } from './addresses.ts';
+import { directorSlots } from './addresses.ts';
 import { planJoin, type JoinPlan } from './join.ts';
 import { machineNamed, ofMachine } from './machine-names.ts';
 import { discoveryStep, instanceStep, certificatesStep, type UserDataOf } from './machine-steps.ts';
@@ -85,7 +85,8 @@ class Moves {
       this.moves.push(move);
       return this.#has(move.join);
     }
-    const hasRoom = this.machines.length < DIRECTOR_SLOTS && isWhole(this.manifest, machine);
+    const hasRoom =
+      this.machines.length < directorSlots(this.manifest.spec) && isWhole(this.manifest, machine);
     if (hasRoom) this.join();
     this.remove(machine);
     if (!hasRoom) this.join();

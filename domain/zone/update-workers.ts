@@ -1,16 +1,51 @@
 /** How the workers of a zone come to be what its file says. */
-import { planJoin, workerSlots } from './join.ts';
+import { workerSlots } from './join-slot.ts';
+import { planJoin } from './join.ts';
 import { machineFolder, ofMachine } from './machine-names.ts';
 import type { UserDataOf } from './machine-steps.ts';
 import { aboutZone, partsOf, type ZoneManifest } from './manifest.ts';
 import { bearsLabels, compareWorkers, instanceOf, workersOf } from './pools.ts';
 import { planRemove, type RemovePlan } from './remove.ts';
-import { labelsOf } from './replace.ts';
+import { hasDataOf, labelsOf } from './replace.ts';
 import type { UpdateMove } from './update-core.ts';
+import { hasSlot, planInSlot } from './replace-in-slot.ts';
+import { ZonewrightError } from '../errors.ts';
 
 /** Those that join come first, those that only go last. @param next the manifest with what the zone is to be */
 export function workerMoves(next: ZoneManifest, userDataOf: UserDataOf): UpdateMove[] {
   const { leaving, lacking } = compareWorkers(next);
+  const withData = leaving.filter((machine) => hasSlot(partsOf(next, ofMachine(machine))));
+  const inSlots = withData.map((machine) => inSlot(next, machine, lacking, userDataOf));
+  const others = leaving.filter((machine) => !withData.includes(machine));
+  return [...inSlots, ...surge(next, others, lacking, userDataOf)];
+}
+
+/**
+ * A worker with data leaves it to the next machine of its slot, which is taken from `lacking`.
+ *
+ * @throws {ZonewrightError} `Conflict` where no pool wants it: a change of a file never deletes data
+ */
+function inSlot(next: ZoneManifest, machine: string, lacking: number[], userDataOf: UserDataOf): UpdateMove {
+  const { zone, made } = next;
+  const pools = lacking.filter((one) => hasDataOf(next, machine, one));
+  const pool = pools.find((one) => bearsLabels(next, machine, one)) ?? pools[0];
+  if (pool === undefined) {
+    const why = `no pool has room for ${machine} with its "dataVolume"; "zonewright node remove ${zone} ${machine}" deletes both`;
+    throw new ZonewrightError('Conflict', `Cannot change zone "${zone}": ${why}`);
+  }
+  lacking.splice(lacking.indexOf(pool), 1);
+  const request = { machine, instanceId: instanceOf(next, machine), force: false };
+  const like = { pool, labels: bearsLabels(next, machine, pool) ? labelsOf(machine, made) : undefined };
+  const { hash: _, ...move } = planInSlot(next, partsOf(next, ofMachine(machine)), request, userDataOf, like);
+  return move;
+}
+
+function surge(
+  next: ZoneManifest,
+  leaving: readonly string[],
+  lacking: readonly number[],
+  userDataOf: UserDataOf,
+): UpdateMove[] {
   const both = Math.min(leaving.length, lacking.length);
   const pairs: readonly Pair[] = [
     ...lacking.slice(both).map((pool) => ({ pool })),

@@ -58,7 +58,7 @@ class Session:
 
     def flush(self):
         with self.lock:
-            if not self.dirty:
+            if not self.dirty or not self.store:
                 return
             text, self.dirty = "\n".join(self.lines) + "\n", False
         try:

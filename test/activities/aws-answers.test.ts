@@ -1,5 +1,6 @@
 /** What AWS says, as `test/aws-answers.jsonl` has it from those who heard it: read by the SDK, understood by us. */
 import * as ec2 from '@aws-sdk/client-ec2';
+import * as elb from '@aws-sdk/client-elastic-load-balancing-v2';
 import * as iam from '@aws-sdk/client-iam';
 import * as kms from '@aws-sdk/client-kms';
 import * as route53 from '@aws-sdk/client-route-53';
@@ -36,7 +37,7 @@ const ANSWERS = readFileSync(new URL('../aws-answers.jsonl', import.meta.url), '
   .trim()
   .split('\n')
   .map((line) => JSON.parse(line) as Answer);
-const SDK: Readonly<Record<keyof Clients, object>> = { ec2, iam, kms, route53, s3, sts };
+const SDK: Readonly<Record<keyof Clients, object>> = { ec2, elb, iam, kms, route53, s3, sts };
 /** What the paths of requests are made of. */
 const INPUT = { Bucket: 'b', Key: 'k', UploadId: 'u', Body: 'x', HostedZoneId: 'Z1', Id: 'Z1' };
 

@@ -1,5 +1,6 @@
 /** A zone was taken over by another operation: whatever the former would still change is refused before it is sent. */
 import { TerminateInstancesCommand } from '@aws-sdk/client-ec2';
+import { DeleteListenerCommand } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { DeleteRoleCommand } from '@aws-sdk/client-iam';
 import { EncryptCommand } from '@aws-sdk/client-kms';
 import { DeleteHostedZoneCommand } from '@aws-sdk/client-route-53';
@@ -71,6 +72,7 @@ suite('a lease that another operation has taken over', () => {
   test('each client of AWS asks before it changes something', async () => {
     const changes: { readonly [Name in keyof Clients]: () => Promise<unknown> } = {
       ec2: () => clients.ec2.send(new TerminateInstancesCommand({ InstanceIds: ['i-0'] })),
+      elb: () => clients.elb.send(new DeleteListenerCommand({ ListenerArn: 'arn' })),
       iam: () => clients.iam.send(new DeleteRoleCommand({ RoleName: 'role' })),
       kms: () => clients.kms.send(new EncryptCommand({ KeyId: 'key', Plaintext: Buffer.from('text') })),
       route53: () => clients.route53.send(new DeleteHostedZoneCommand({ Id: 'Z0' })),

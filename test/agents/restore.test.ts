@@ -9,7 +9,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { withRestored, withScratchFolder } from '../../activities/etcd/scratch.ts';
 import type { JoinMachine } from '../../agents/join/machine.ts';
 import { JoinReport } from '../../agents/join/report.ts';
-import { mountEtcdVolume, restoreEtcd } from '../../agents/join/restore.ts';
+import { mountDisks } from '../../agents/join/disks.ts';
+import { restoreEtcd } from '../../agents/join/restore.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { obtain } from '../../sandbox/toolchain/index.ts';
 import { startEtcd, type TestEtcd } from '../activities/etcd-fixture.ts';
@@ -73,11 +74,11 @@ suite('restore at boot', () => {
       start: async ([unit = '']: readonly string[]) => void asked.push(unit),
       states: async () => states.splice(0, 1),
     };
-    await mountEtcdVolume({ ...(await machine()), systemd }, machineConfigSchema.parse(withVolume));
+    await mountDisks({ ...(await machine()), systemd }, machineConfigSchema.parse(withVolume));
     assert.deepEqual([asked, states], [['zonewright-etcd-volume.service'], []]);
     assert.equal(root.files.read('/etc/zonewright/etcd-volume'), '');
     // One without is asked for nothing.
-    await mountEtcdVolume(await machine(), config());
+    await mountDisks(await machine(), config());
   });
 
   test('waits for the snapshot, and begins with it: revisions go on above the old ones, older ones are compacted', async () => {

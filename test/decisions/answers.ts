@@ -43,6 +43,7 @@ export const answers: Answers = {
   },
   'cluster.watch': () => ({ layers: [], silent: {} }),
   'zone.watched': nothing,
+  'zone.tagged': nothing,
   'parts.drift': (_, world) => ({ compared: manifestOf(world).made.length, differences: [] }),
 
   'apiserver.ready': ({ address = 'localhost' }) => ({ server: `https://${address}:6443` }),

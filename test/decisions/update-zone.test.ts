@@ -41,6 +41,12 @@ decisions({ type: 'UpdateZone', world, input: more }, [
       step.replace('0', '1'),
     ),
   },
+  {
+    when: 'other labels and tags are wanted',
+    input: { spec: zoneSpec({ workers: workers(2), labels: { tier: 'a' }, tags: { team: 'b' } }) },
+    then: 'done',
+    left: [`${first}labels`, `${second}labels`],
+  },
   { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
     when: 'it is the file of another zone',

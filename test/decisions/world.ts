@@ -157,6 +157,11 @@ function refOf(kind: Kind, { operation, step, incarnation }: Owner, plan: Thing[
       plan[field] ?? (type instanceof z.ZodIPv4 ? '192.0.2.1' : type instanceof z.ZodArray ? [text] : text),
     ];
   });
-  const id = kind === 'instance' ? `i-${hash.slice(0, 17)}` : `${step}/${hash.slice(0, 8)}`;
+  const id =
+    kind === 'host'
+      ? plan['id']
+      : kind === 'instance'
+        ? `i-${hash.slice(0, 17)}`
+        : `${step}/${hash.slice(0, 8)}`;
   return resources[kind].ref.parse({ ...Object.fromEntries(fields), id }) as Ref;
 }

@@ -83,12 +83,13 @@ test('whatever activities call is allowed to some host', () => {
     POLICY_HOSTS.flatMap((host) => workerPolicy(host, place).Statement.flatMap(({ Action }) => Action)),
   );
   const root = join(import.meta.dirname, '../..');
-  const imports = /import (?:type )?\{([^}]*)\} from '@aws-sdk\/client-(ec2|iam|kms|route-53|s3)'/g;
+  const imports =
+    /import (?:type )?\{([^}]*)\} from '@aws-sdk\/client-(ec2|elastic-load-balancing|iam|kms|route-53|s3)(?:-v2)?'/g;
   const called = globSync('activities/**/*.ts', { cwd: root }).flatMap((file) =>
     [...readFileSync(join(root, file), 'utf8').matchAll(imports)].flatMap(([, names = '', service = '']) =>
       [...names.matchAll(/\b(?:paginate(\w+)|(\w+)Command\b)/g)].map(([, page, command]) => {
         const name = page ?? command ?? '';
-        return `${service.replace('-', '')}:${ACTIONS[name] ?? name}`;
+        return `${service.replaceAll('-', '')}:${ACTIONS[name] ?? name}`;
       }),
     ),
   );

@@ -14,7 +14,10 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 
 const EXAMPLES = join(import.meta.dirname, '../../examples');
 const rendered = (sources: readonly object[], from = folder) =>
-  readResources(parse(resourcesSchema, sources, 'the test') ?? [], from);
+  readResources(parse(resourcesSchema, sources, 'the test') ?? [], from, {
+    program: () => assert.fail('Manifests need no Helm'),
+    kubernetesVersion: '1.36.3',
+  });
 const write = (name: string, text: string) => writeFileSync(join(folder, name), text);
 const issuesOf = async (sources: readonly object[]): Promise<string> => {
   const error: unknown = await rendered(sources).then(

@@ -58,7 +58,7 @@ export const powerCut = ({ id }: Machine): Promise<unknown> =>
 export const powerOn = ({ id }: Machine): Promise<unknown> =>
   withEc2((ec2) => ec2.send(new StartInstancesCommand({ InstanceIds: [id] })));
 
-async function withEc2<T>(body: (ec2: EC2Client) => Promise<T>): Promise<T> {
+export async function withEc2<T>(body: (ec2: EC2Client) => Promise<T>): Promise<T> {
   const ec2 = new EC2Client(loadContext('sandbox').aws);
   try {
     return await body(ec2);

@@ -11,6 +11,7 @@ import type { Operation } from '../frame/operation.ts';
 import { applyPlan } from '../frame/steps.ts';
 import { partsOfSteps } from '../manifest/parts.ts';
 import { unwind, type UndoEntry } from '../frame/undo.ts';
+import { isHost } from '../../domain/zone/hosts.ts';
 
 interface Place {
   readonly zone: string;
@@ -69,7 +70,7 @@ async function forgetGone(operation: Operation, zone: string, nodes: readonly st
       { instanceId },
       `looking at the machine of ${node}`,
     );
-    if (state !== 'terminated' && state !== 'shutting-down') continue;
+    if (state !== 'terminated' && state !== 'shutting-down' && !isHost(instanceId)) continue;
     const { environment } = operation.input;
     const owner = {
       environment,
@@ -97,9 +98,14 @@ async function joinAgain(
   isKnown: boolean,
   zone: string,
 ): Promise<void> {
-  if (!isKnown)
+  const byHand = !isKnown && isHost(instanceId) ? `: restart the kubelet of ${machine}` : '';
+  if (!isKnown && byHand === '')
     await operation.act('instance.reboot', { instanceId }, `rebooting ${machine}, so that it registers`);
-  await operation.waitFor('node.ready', { node, instanceId }, { what: `node ${node} to be ready`, zone });
+  await operation.waitFor(
+    'node.ready',
+    { node, instanceId },
+    { what: `node ${node} to be ready${byHand}`, zone },
+  );
   if (isKnown || admission?.kind !== 'node-admission') return;
   await applyPlan(operation, [
     {

@@ -151,7 +151,7 @@ async function applyStep(
     operation.account.step(step, { state: 'running', summary });
     await options.ledger?.begin({ step, kind, owner: inputOf().owner, plan });
     try {
-      return await createAndSettle(operation, undo, summary);
+      return await createAndSettle(operation, undo, planned);
     } catch (error) {
       if (isCancellation(error) || !PAST_REPAIR.includes(failureType(error))) throw error;
       await scheduleActivity(`${kind}.delete`, [{ ...undo.input, lease: operation.lease }], {
@@ -177,13 +177,17 @@ const PAST_REPAIR: readonly string[] = ['MachineFailed', 'Broken'] satisfies Fai
 const JOIN_GIVE_UP_MS = 30 * 60_000;
 
 /** Making and waiting are two activities: in between, an abort or a look at the state can happen. */
-async function createAndSettle(operation: Operation, undo: UndoEntry, summary: string): Promise<Ref> {
+async function createAndSettle(
+  operation: Operation,
+  undo: UndoEntry,
+  { summary, tags }: PlannedStep,
+): Promise<Ref> {
   const { account } = operation;
   const { kind, input } = undo;
   const { noun, waitsFor } = resources[kind];
   const taskQueue = queueOf(kind, operation.input.zone);
   const create = () =>
-    scheduleActivity<Ref>(`${kind}.create`, [{ ...input, lease: operation.lease }], {
+    scheduleActivity<Ref>(`${kind}.create`, [{ ...input, tags, lease: operation.lease }], {
       ...EFFECT,
       ...(waitsFor === undefined ? {} : { scheduleToCloseTimeout: JOIN_GIVE_UP_MS }),
       taskQueue,

@@ -1,15 +1,17 @@
-/** A border gets requests only while its router answers: the zone's public names follow. */
+/** A border gets requests only while its router answers: the zone's public names follow, and its load balancer. */
 import { ApplicationFailure, sleep } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { amended } from '../../domain/zone/amend.ts';
-import { withBorder, withoutBorder } from '../../domain/zone/borders.ts';
+import { withBorder, withoutBorder, withTarget } from '../../domain/zone/borders.ts';
 import { PUBLIC_NAMES } from '../../domain/zone/dns-steps.ts';
 import { ofMachine } from '../../domain/zone/machine-names.ts';
 import type { Operation } from '../frame/operation.ts';
 import type { Ledger } from '../frame/steps.ts';
 import { amendPart } from '../manifest/amend.ts';
 import { partsOfSteps } from '../manifest/parts.ts';
+import { balancerStep } from '../../domain/zone/balancers.ts';
+import { instanceStep } from '../../domain/zone/machine-steps.ts';
 
 export interface Border {
   readonly bucket: string;
@@ -63,8 +65,22 @@ async function lead(
   summary: string,
 ): Promise<PlanOf<'dns-records'> | undefined> {
   const { machine, domain } = border;
-  const steps = [PUBLIC_NAMES, ...(ofMachine(machine).steps ?? [])];
+  const steps = [
+    PUBLIC_NAMES,
+    balancerStep('border'),
+    instanceStep(machine),
+    ...(ofMachine(machine).steps ?? []),
+  ];
   const parts = await partsOfSteps(operation, border, steps, "reading the zone's names");
+  const balancer = parts.find(({ kind }) => kind === 'load-balancer');
+  const privateIp = parts.find(({ kind }) => kind === 'instance')?.ref?.['privateIp'];
+  if (balancer !== undefined && typeof privateIp === 'string') {
+    const balanced = amended(
+      balancer,
+      withTarget(balancer.plan as PlanOf<'load-balancer'>, privateIp, change === withBorder),
+    );
+    if (balanced !== undefined) await amendPart(operation, manifest, balanced, summary);
+  }
   const part = parts.find(({ step }) => step === PUBLIC_NAMES);
   const publicIp = parts.find(({ kind }) => kind === 'elastic-ip')?.ref?.['publicIp'];
   // One that was only begun has no address that anybody knows.

@@ -1,10 +1,11 @@
 import { operations } from '../../domain/operations.ts';
-import { labelsText, labelStep } from '../../domain/zone/label.ts';
+import { labelsText, labelStep, type LabelPlan } from '../../domain/zone/label.ts';
 import { approve } from '../frame/approval.ts';
 import { planned } from '../frame/plan.ts';
 import { runOperation } from '../frame/run-operation.ts';
-import { applyPlan } from '../frame/steps.ts';
+import { applyPlan, type Ledger } from '../frame/steps.ts';
 import { zoneParts } from '../manifest/manifest.ts';
+import type { Operation } from '../frame/operation.ts';
 
 export interface LabelNodeResult {
   readonly zone: string;
@@ -16,7 +17,7 @@ export interface LabelNodeResult {
 export const labelNode = (raw: unknown): Promise<LabelNodeResult> =>
   runOperation(operations.LabelNode, raw, async (operation, input) => {
     const plan = await planned(operation, 'LabelNode', input);
-    const { zone, machine, node, instanceId, labels } = plan;
+    const { zone, machine, labels } = plan;
     await approve(
       operation,
       plan.hash,
@@ -24,12 +25,18 @@ export const labelNode = (raw: unknown): Promise<LabelNodeResult> =>
     );
     const manifest = zoneParts(operation, input);
     await manifest.hold();
-    const wanted = { node, instanceId, keys: Object.keys(labels) };
-    const before = await operation.look('node.labels', wanted, `looking how ${machine} is labelled`, zone);
-    await applyPlan(operation, [labelStep(plan, before)]);
-    await operation.pastReturn(`${machine} has its labels`, async () => {
-      manifest.note(plan.admission);
-      await manifest.written();
-    });
+    await relabel(operation, manifest, plan);
     return { zone, machine, labels };
   });
+
+/** What an approved change of one node's labels does. */
+export async function relabel(operation: Operation, manifest: Ledger, plan: LabelPlan): Promise<void> {
+  const { zone, machine, node, instanceId, labels } = plan;
+  const wanted = { node, instanceId, keys: Object.keys(labels) };
+  const before = await operation.look('node.labels', wanted, `looking how ${machine} is labelled`, zone);
+  await applyPlan(operation, [labelStep(plan, before)]);
+  await operation.pastReturn(`${machine} has its labels`, async () => {
+    manifest.note(plan.admission);
+    await manifest.written();
+  });
+}

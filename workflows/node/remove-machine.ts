@@ -37,7 +37,7 @@ export interface NodeRemoveResult {
 
 const OF_ETCD: readonly Kind[] = ['etcd-member', 'etcd-voter'];
 
-type Input = Pick<InputOf<'NodeRemove'>, 'zone' | 'bucket' | 'drainDeadlineMs'>;
+export type RemoveInput = Pick<InputOf<'NodeRemove'>, 'zone' | 'bucket' | 'drainDeadlineMs'>;
 
 /** A machine that shall go, as it is found. */
 export interface FoundMachine {
@@ -48,7 +48,7 @@ export interface FoundMachine {
 
 export async function lookAtMachine(
   operation: Operation,
-  { bucket, zone }: Input,
+  { bucket, zone }: RemoveInput,
   plan: RemovePlan,
 ): Promise<FoundMachine> {
   const wanted = { bucket, key: manifestKey(zone), ...ofMachine(plan.machine) };
@@ -60,7 +60,7 @@ export async function lookAtMachine(
 /** What an approved removal does. */
 export async function removeMachine(
   operation: Operation,
-  input: Input,
+  input: RemoveInput,
   plan: RemovePlan,
   { parts, alive, seen }: FoundMachine,
 ): Promise<NodeRemoveResult> {
@@ -129,7 +129,7 @@ async function empty(
   plan: RemovePlan,
   seen: NodeSeen & { readonly uid: string },
   alive: boolean,
-  { drainDeadlineMs }: Input,
+  { drainDeadlineMs }: RemoveInput,
 ): Promise<Strength | undefined> {
   await mayLose(operation, plan, seen);
   const strength = await strengthOf(operation, plan, seen.services);

@@ -10,7 +10,8 @@ import { purgeEvidence } from '../manifest/parts.ts';
 import { leadAway, leadTo, routerAnswers } from './border.ts';
 import { directorAnswers } from './director-joins.ts';
 import { refuseUnlessSpared } from './director-leaves.ts';
-import type { FoundMachine } from './remove-machine.ts';
+import { joinMachine } from './node-join.ts';
+import { removeMachine, type FoundMachine, type RemoveInput } from './remove-machine.ts';
 import { unmake } from './unmake-machine.ts';
 
 /** What a slot keeps for its next machine. */
@@ -30,21 +31,25 @@ export async function mustBeSpared(
 const isInDiscovery = ({ kind }: Pick<ManifestEntry, 'kind'>): boolean => kind === 'discovery-member';
 
 /**
- * Gives the slot of a director or a border to another machine. The old one goes first. When no other can be had, the slot waits for
+ * Gives a slot to another machine. The old one goes first. When no other can be had, the slot waits for
  * the next attempt.
  */
 export async function replaceInSlot(
   operation: Operation,
-  { bucket }: { readonly bucket: string },
+  input: RemoveInput,
   { join, remove, inSlot }: Omit<ReplacePlan, 'hash'>,
   found: FoundMachine,
 ) {
   const { zone, domain, machine, instanceId, role } = remove;
-  const place = { bucket, zone, domain, machine };
+  const going = found.parts.filter(({ step }) => remove.parts.some((part) => part.step === step));
+  if (role === 'worker') {
+    const removed = await removeMachine(operation, input, remove, { ...found, parts: going });
+    return { zone, joined: await joinMachine(operation, input, join), removed };
+  }
+  const place = { bucket: input.bucket, zone, domain, machine };
   const manifest = zoneParts(operation, place, join.steps);
   await manifest.hold();
   await mustBeSpared(operation, remove, found);
-  const going = found.parts.filter(({ step }) => remove.parts.some((part) => part.step === step));
   const stays = `the old machine of ${machine} is gone, ${keptBy(remove)} are kept for the next one`;
   await operation.pastReturn(stays, async () => {
     if (role === 'border') await leadAway(operation, manifest, place, found.alive);

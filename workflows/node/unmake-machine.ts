@@ -7,7 +7,7 @@ import type { Operation } from '../frame/operation.ts';
 import { unwind } from '../frame/undo.ts';
 import { undoOfPart } from '../manifest/parts.ts';
 
-const LAYERS: Partial<Record<Kind, number>> = { instance: 3, node: 2, 'elastic-ip': 0 };
+const LAYERS: Partial<Record<Kind, number>> = { instance: 3, host: 3, node: 2, 'elastic-ip': 0 };
 
 /** The machine first: what runs could register again. Then its node, then what led to it. */
 export async function unmake(

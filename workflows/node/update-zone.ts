@@ -5,12 +5,13 @@ import type { Operation } from '../frame/operation.ts';
 import { doPart } from '../frame/parts.ts';
 import { outlined, partAt } from '../frame/plan.ts';
 import { runOperation } from '../frame/run-operation.ts';
-import { goOn } from '../frame/runs.ts';
+import { goOn, isLong } from '../frame/runs.ts';
 import { amendPart } from '../manifest/amend.ts';
 import { zoneParts } from '../manifest/manifest.ts';
 import { joinMachine } from './node-join.ts';
 import { lookAtMachine, removeMachine } from './remove-machine.ts';
 import { replaceInSlot } from './replace-in-slot.ts';
+import { relabel } from './label-node.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;
@@ -24,12 +25,16 @@ type Input = InputOf<'UpdateZone'>;
 interface Course {
   readonly outline: UpdateOutline;
   readonly done: number;
+  /** While it labels nodes, which comes first: how many have theirs. */
+  readonly labelled?: number;
 }
 
 /** Brings a zone to what its file says, one machine after the other. What failed is undone; what was done stays. */
 export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
   runOperation(operations.UpdateZone, raw, async (operation, input) => {
-    const { outline, done } = (operation.left as Course | undefined) ?? (await begin(operation, input));
+    const { outline, done, labelled } =
+      (operation.left as Course | undefined) ?? (await begin(operation, input));
+    if (labelled !== undefined) await changeInPlace(operation, input, outline, labelled);
     const { moves } = outline;
     for (let at = done; at < moves.length; at++) {
       if (at > done) await goOn(operation, { outline, done: at } satisfies Course);
@@ -50,8 +55,28 @@ async function begin(operation: Operation, input: Input): Promise<Course> {
     const id = `backup-${zone}-before-update`;
     await doPart(operation, { type: 'EtcdBackupRestore', id, what: 'back up etcd', input: { zone, bucket } });
   }
+  return { outline, done: 0, labelled: 0 };
+}
+
+/** What is planned from the difference of two files is done before the manifest has the new one: the next update finishes it. */
+async function changeInPlace(
+  operation: Operation,
+  input: Input,
+  outline: UpdateOutline,
+  labelled: number,
+): Promise<void> {
+  const { zone, environment } = input;
+  const { tags, labels = 0 } = outline;
   const manifest = zoneParts(operation, input);
   await manifest.hold();
+  for (let at = labelled; at < labels; at++) {
+    if (at > labelled && isLong()) await goOn(operation, { outline, done: 0, labelled: at } satisfies Course);
+    await relabel(operation, manifest, await partAt(operation, 'UpdateZone', 'labels', at));
+  }
+  if (tags !== undefined)
+    await operation.pastReturn('its tags are changed', () =>
+      operation.act('zone.tagged', { zone, environment, tags }, 'changing its tags'),
+    );
   if (outline.watch !== undefined) {
     const watched = { zone, selfReplace: input.spec.selfReplace, approvedBy: input.actor };
     await operation.pastReturn(outline.watch, () =>
@@ -61,12 +86,14 @@ async function begin(operation: Operation, input: Input): Promise<Course> {
   await manifest.specify(input.spec, input.imageId);
   for (let at = 0; at < (outline.rules ?? 0); at++) {
     const rules = await partAt(operation, 'UpdateZone', 'rules', at);
-    const what = `the rules of security group ${rules.owner.role}`;
+    const what =
+      rules.kind === 'load-balancer'
+        ? 'the ports of its load balancer'
+        : `the rules of security group ${rules.owner.role}`;
     await operation.pastReturn(`${what} are changed`, () =>
       amendPart(operation, manifest, rules, `changing ${what}`),
     );
   }
-  return { outline, done: 0 };
 }
 
 /** Who takes the place of another takes work before that one is touched. */

@@ -42,7 +42,7 @@ files:
   - { to: /usr/share/zonewright/container-runtime.txt, path: files/container-runtime.txt }
   - { to: /usr/local/lib/zonewright/import-images, path: files/import-images, mode: '0755' }
   - { to: /usr/local/lib/zonewright/stop-pods, path: files/stop-pods, mode: '0755' }
-  - { to: /usr/local/lib/zonewright/mount-etcd-volume, path: files/mount-etcd-volume, mode: '0755' }
+  - { to: /usr/local/lib/zonewright/mount-disks, path: files/mount-disks, mode: '0755' }
   - { to: /usr/local/lib/zonewright/enable-discovery-users, path: files/enable-discovery-users, mode: '0755' }
   - { to: /usr/local/lib/zonewright/credential-providers, path: files/credential-providers }
   - { to: /usr/local/lib/zonewright/credential-providers.yaml, path: files/credential-providers.yaml }
@@ -75,6 +75,7 @@ units:
   - { path: units/zonewright-pods.service, enable: true }
   # Started by the join, once the machine knows its role and has its certificates.
   - { path: units/zonewright-etcd-volume.service }
+  - { path: units/zonewright-disks@.service }
   - { path: units/etcd.service }
   - { path: units/kube-apiserver.service }
   - { path: units/kube-controller-manager.service }

@@ -1,0 +1,47 @@
+import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import { table, type Output } from '../terminal/output.ts';
+
+export async function listZones(output: Output, { all }: { all?: boolean }): Promise<void> {
+  const { loadContext } = await import('../../connections/contexts.ts');
+  const { withAws } = await import('../../connections/aws.ts');
+  const { listManifests } = await import('../zones/manifests.ts');
+  const { readEnvironment } = await import('../zones/environment.ts');
+  const context = loadContext();
+  const { bucket } = context.store;
+  const [manifests, record] = await withAws(context, (aws) =>
+    Promise.all([listManifests(aws, bucket), readEnvironment(aws, bucket)]),
+  );
+  const zones = manifests
+    .filter(({ state }) => all === true || state !== 'destroyed')
+    .map((manifest) => ({ ...summary(manifest), promoted: manifest.zone === record?.promoted }));
+  const rows = zones.map(({ zone, domain, state, promoted, imageId, parts, updatedAt }) => [
+    zone,
+    domain,
+    [state, ...leadingWords(promoted, record?.shares?.[zone])].join(', '),
+    imageId,
+    String(parts),
+    updatedAt.slice(0, 19),
+  ]);
+  const head = ['zone', 'domain', 'state', 'image', 'parts', 'changed (UTC)'];
+  output.result(
+    { format: 'zones/1', zones },
+    rows.length > 0 ? table(head, rows) : 'No zone; "zonewright zone create" makes one',
+  );
+}
+
+const leadingWords = (promoted: boolean, share: number | undefined): string[] =>
+  share === undefined ? (promoted ? ['promoted'] : []) : [`promoted for ${share} %`];
+
+const summary = (manifest: ZoneManifest) => {
+  const { zone, domain, state, imageId, made, createdAt, updatedAt, operation } = manifest;
+  return {
+    zone,
+    domain,
+    state,
+    imageId,
+    parts: made.length,
+    createdAt,
+    updatedAt,
+    operation: operation ?? null,
+  };
+};

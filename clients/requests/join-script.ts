@@ -1,0 +1,130 @@
+import { GetObjectCommand } from '@aws-sdk/client-s3';
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Readable } from 'node:stream';
+import { withAws, type AwsClients } from '../../connections/aws.ts';
+import { readText } from '../../connections/zone-store.ts';
+import { recipeKey } from '../../domain/archive.ts';
+import { HOUR } from '../../domain/durations.ts';
+import { InvalidInput, ZonewrightError, type InputIssue } from '../../domain/errors.ts';
+import { sha256Hex } from '../../domain/hash.ts';
+import { moment } from '../../domain/moment.ts';
+import { parse } from '../../domain/parse.ts';
+import { authoritiesFolder } from '../../domain/zone/access-steps.ts';
+import { machineConfig } from '../../domain/zone/configuration.ts';
+import { HOST_ID, hostSchema } from '../../domain/zone/hosts.ts';
+import { joinSteps, planJoin, type JoinSteps } from '../../domain/zone/join.ts';
+import { aboutZone } from '../../domain/zone/manifest.ts';
+import { ARCHIVE, joinScript, type JoinScript } from '../../machine/join-script.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { findImage } from '../images/catalog.ts';
+import { table } from '../terminal/output.ts';
+import { activeZone } from '../zones/find-zone.ts';
+import { joinedText } from './node-join.ts';
+import { operationRequest, type OperationRequest } from './request.ts';
+import type { Sources } from './sources.ts';
+
+export interface ScriptWish {
+  readonly address: string;
+  readonly via: string;
+  /** Folder for the script; `join-<zone>-<machine>` without it. */
+  readonly out?: string;
+  /** Milliseconds. */
+  readonly expires?: number;
+  readonly machine?: string;
+}
+
+/** The zone is held while it waits. */
+const LONGEST_MS = 2 * HOUR;
+
+/** The join of a host that is not EC2, which writes what is to be run there when it is started. @throws {InvalidInput} */
+export async function prepareJoinScript(
+  { context, progress }: Sources,
+  zone: string,
+  { address, via, out, machine, expires = HOUR / 2 }: ScriptWish,
+): Promise<OperationRequest<'NodeJoin'>> {
+  const [token, expiresAt] = [randomBytes(32).toString('hex'), new Date(Date.now() + expires).toISOString()];
+  const id = HOST_ID.prefix + randomBytes(HOST_ID.digits / 2).toString('hex');
+  const host = parse(
+    hostSchema,
+    { id, address, via, expiresAt, tokenSha256: sha256Hex(token) },
+    'the options',
+  );
+  const manifest = await activeZone(zone, context);
+  const request = { role: 'worker', machine, host } as const;
+  const plan = planJoin(manifest, request, nodeUserData);
+  const { name, podCidr } = plan.machine;
+  const folder = out ?? `join-${plan.zone}-${name}`;
+  mustBePossible(folder, expires);
+  return operationRequest({
+    type: 'NodeJoin',
+    id: `join-${plan.zone}-${name}`,
+    question: `Let the host at ${address} join ${plan.domain} as ${name}?`,
+    plan: [
+      `the host at ${address} joins ${plan.domain} as ${name}; its own network must route ${podCidr} to it`,
+      `other changes of ${plan.zone} wait for it, until ${moment(expiresAt)} at most`,
+      table(
+        ['step', 'kind', 'does'],
+        plan.steps.map(({ step, kind, summary }) => [step, kind, summary]),
+      ),
+    ].join('\n'),
+    document: plan,
+    hash: plan.hash,
+    input: {
+      ...request,
+      machine: name,
+      zone: plan.zone,
+      environment: plan.environment,
+      bucket: context.store.bucket,
+    },
+    provide: async () => {
+      const steps = joinSteps(aboutZone(manifest), request, nodeUserData);
+      await withAws(context, (aws) => writeFolder(aws, folder, steps, { token, expiresAt }));
+      progress(`copy "${folder}" to the host, and run "./join" in it as root`);
+    },
+    done: joinedText,
+  });
+}
+
+function mustBePossible(folder: string, expires: number): void {
+  const issues: InputIssue[] = [];
+  if (existsSync(folder))
+    issues.push({ path: '--out', value: folder, expected: 'a folder that is not there yet' });
+  if (expires > LONGEST_MS)
+    issues.push({ path: '--expires', value: `${expires / HOUR}h`, expected: 'at most 2h' });
+  if (issues.length > 0) throw new InvalidInput('the options', issues);
+}
+
+/** The host installs the very recipe that the image of its zone was baked from. */
+async function writeFolder(
+  aws: AwsClients,
+  folder: string,
+  { layout, machine }: JoinSteps,
+  invitation: Pick<JoinScript, 'token' | 'expiresAt'>,
+): Promise<void> {
+  const { bucket, imageId } = layout.facts;
+  const { hosts } = layout.spec;
+  const { recipeDigest, architecture } = await findImage(aws, imageId);
+  const authority = await readText(aws, bucket, `${authoritiesFolder(layout)}/kubernetes/certificate.pem`);
+  const wanted = new GetObjectCommand({ Bucket: bucket, Key: recipeKey(recipeDigest) });
+  const { Body, Metadata: { sha256: archiveSha256 } = {} } = await aws.s3.send(wanted, { requestTimeout: 0 });
+  if (hosts === undefined || authority === undefined || archiveSha256 === undefined)
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot write a script for "${layout.zone}": the zone store lacks its authority, or the checksum of its recipe`,
+    );
+  const script = joinScript({
+    ...invitation,
+    config: machineConfig(layout, machine),
+    hosts,
+    authority,
+    archiveSha256,
+    architecture,
+  });
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  await writeFile(join(folder, ARCHIVE), Body as Readable);
+  await writeFile(join(folder, 'join'), script, { mode: 0o700 });
+  await writeFile(join(folder, 'SHA256SUMS'), `${sha256Hex(script)}  join\n${archiveSha256}  ${ARCHIVE}\n`);
+}

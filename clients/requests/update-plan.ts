@@ -1,0 +1,99 @@
+/** The plan of an update for people: as a diff, and as a picture. */
+import { monthlyCosts } from '../../domain/costs.ts';
+import type { PriceList } from '../../domain/prices.ts';
+import type { PlanOf } from '../../domain/resources/index.ts';
+import { slotAddress } from '../../domain/zone/addresses.ts';
+import { ruleChanges } from '../../domain/zone/amend.ts';
+import { labelsText } from '../../domain/zone/label.ts';
+import { addressesOf } from '../../domain/zone/layout.ts';
+import { machineNamed } from '../../domain/zone/machine-names.ts';
+import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import type { UpdateMove } from '../../domain/zone/update-core.ts';
+import { updateOutline, type UpdatePlan } from '../../domain/zone/update.ts';
+import type { Fate } from '../pictures/plan.ts';
+import { table } from '../terminal/output.ts';
+import { takenOverText } from './node-replace.ts';
+
+export function updateText(plan: UpdatePlan, manifest: ZoneManifest, prices: PriceList): string {
+  const { domain, hash, rules, moves } = plan;
+  return [
+    `${domain}, plan ${hash.slice(0, 12)}`,
+    ...(updateOutline(plan).backsUp ? ['etcd is backed up first, and the backup is proven'] : []),
+    ...(plan.watch === undefined ? [] : [`from now on ${plan.watch}`]),
+    ...(plan.tags === undefined ? [] : [`tags: ${labelsText(plan.tags)}`]),
+    ...plan.labels.map(({ machine, labels }) => `labels of ${machine}: ${labelsText(labels)}`),
+    ...rules.flatMap((one) => [
+      one.kind === 'load-balancer' ? 'ports of its load balancer:' : `rules of ${one.owner.role}s:`,
+      ...ruleChanges(one).map((line) => `  ${line}`),
+    ]),
+    ...(moves.length === 0
+      ? []
+      : [
+          table(
+            ['', 'machine', 'becomes', 'was'],
+            moves.map((move) => [...moveRow(move), formerOf(manifest, move)]),
+          ),
+          costsLine(plan, manifest, prices),
+        ]),
+    ...(moves.some(({ remove }) => remove) ? ['cannot be undone: machines that go are terminated'] : []),
+  ].join('\n');
+}
+
+function moveRow({ join, remove, inSlot }: UpdateMove): string[] {
+  if (join === undefined) return ['−', remove?.machine ?? '', 'is removed'];
+  const { name, instanceType, availabilityZone } = join.machine;
+  const how = `${instanceType} in ${availabilityZone}, image ${join.imageId}`;
+  if (remove && inSlot) return ['±', name, `another machine, ${how}, ${takenOverText(remove, inSlot)}`];
+  return remove === undefined
+    ? ['+', name, how]
+    : ['±', remove.machine, `gives its place to ${name}: ${how}`];
+}
+
+const instancesOf = ({ made }: ZoneManifest) =>
+  new Map(
+    made.flatMap(({ kind, step, plan }) =>
+      kind === 'instance' ? [[step.split('/')[1] ?? '', plan as PlanOf<'instance'>] as const] : [],
+    ),
+  );
+
+/** Why it is replaced. */
+function formerOf(manifest: ZoneManifest, { join, remove }: UpdateMove): string {
+  const was = instancesOf(manifest).get(remove?.machine ?? '');
+  if (was === undefined || join === undefined) return was?.instanceType ?? '';
+  const other = [
+    ...(was.instanceType === join.machine.instanceType ? [] : [was.instanceType]),
+    ...(was.imageId === join.imageId ? [] : [was.imageId]),
+  ];
+  return other.join(', ') || 'of another pool, or with other disks or tenancy';
+}
+
+function costsLine({ moves }: UpdatePlan, { made, region }: ZoneManifest, prices: PriceList): string {
+  const going = new Set(moves.flatMap(({ remove }) => remove?.parts.map(({ step }) => step) ?? []));
+  const then = [
+    ...made.filter(({ step }) => !going.has(step)),
+    ...moves.flatMap(({ join }) => join?.steps ?? []),
+  ];
+  const [before, after] = [made, then].map((parts) => {
+    const { monthly, unpriced } = monthlyCosts(parts, region, prices);
+    return monthly === null
+      ? 'unknown'
+      : `about $${Math.round(monthly)}${unpriced.length > 0 ? ` without ${unpriced.join(' and ')}` : ''}`;
+  });
+  return `costs a month: ${before} now, ${after} then`;
+}
+
+export function fatesOf({ moves, labels }: UpdatePlan, manifest: ZoneManifest): Fate[] {
+  const fates = new Map<string, Fate>();
+  for (const [name, { instanceType }] of instancesOf(manifest)) {
+    const { role = 'worker', slot = 0 } = machineNamed(name) ?? {};
+    const stays = labels.some(({ machine }) => machine === name) ? 'labelled' : 'stays';
+    const goes = moves.some(({ remove }) => remove?.machine === name);
+    fates.set(name, [
+      { name, instanceType, ...slotAddress(addressesOf(manifest.spec), role, slot) },
+      goes ? 'deleted' : stays,
+    ]);
+  }
+  for (const { machine } of moves.flatMap(({ join = [] }) => join))
+    fates.set(machine.name, [machine, fates.has(machine.name) ? 'replaced' : 'created']);
+  return [...fates.values()];
+}

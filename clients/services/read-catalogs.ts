@@ -1,0 +1,34 @@
+import { readFile } from 'node:fs/promises';
+import { stringify } from 'yaml';
+import { InvalidInput } from '../../domain/errors.ts';
+import { parse } from '../../domain/parse.ts';
+import { CATALOG, catalogSchema, convertCatalog, type Converted } from '../../domain/services/pki-catalog.ts';
+import { parseManifests } from '../zones/manifest-text.ts';
+
+/** @throws {InvalidInput} where the file has no catalogue, or a wrong one */
+export async function readCatalogs(file: string): Promise<Converted[]> {
+  const text = await readFile(file, 'utf8').catch((cause: unknown) => {
+    throw new InvalidInput(
+      'the catalogue',
+      [{ path: 'file', value: file, expected: 'a file that can be read' }],
+      { cause },
+    );
+  });
+  const documents = parseManifests(text, file) as ({ readonly schema?: unknown } | null)[];
+  const catalogs = documents.filter((document) => document?.schema === CATALOG);
+  if (catalogs.length > 0)
+    return catalogs.flatMap((catalog) => convertCatalog(parse(catalogSchema, catalog, file)));
+  throw new InvalidInput(file, [
+    { path: 'schema', value: documents[0]?.schema, expected: `"${CATALOG}" in one of its documents` },
+  ]);
+}
+
+/** YAML, to be put below a service. */
+export const convertedText = (converted: readonly Converted[]): string =>
+  [
+    ...converted.map(
+      ({ document, becomes, without }) =>
+        `# ${document} → ${becomes}${without.length > 0 ? `; without ${without.join(', ')}` : ''}`,
+    ),
+    stringify({ service_credentials: converted.flatMap(({ credential = [] }) => credential) }).trimEnd(),
+  ].join('\n');

@@ -1,0 +1,122 @@
+/** What an action may touch: whatever the first rule that knows it names. One that no rule knows is a fault of this table. */
+import { boundaryArn } from './account-names.ts';
+import { partitionOf } from './partitions.ts';
+import type { PolicyHost } from './policy-hosts.ts';
+import { FOLDERS, READS } from './policy-needs.ts';
+import { BALANCER_PREFIX } from './resources/load-balancer.ts';
+import { SEALING_KEY } from './store-keys.ts';
+
+/** Where the workers work. */
+export interface PolicyPlace {
+  readonly region: string;
+  readonly accountId: string;
+  readonly bucket: string;
+}
+
+export interface Reach {
+  readonly Resource: readonly string[];
+  readonly Condition?: Readonly<Record<string, Readonly<Record<string, readonly string[] | string>>>>;
+}
+
+type Rule = readonly [actions: RegExp, reach: (place: PolicyPlace, host: PolicyHost) => Reach];
+
+const arn = (service: string, path: string) => (place: PolicyPlace) =>
+  `arn:${partitionOf(place.region)}:${service}:${path.replace('REGION', place.region).replace('ACCOUNT', place.accountId)}`;
+const to =
+  (...names: readonly ((place: PolicyPlace) => string)[]) =>
+  (place: PolicyPlace): Reach => ({ Resource: names.map((name) => name(place)) });
+/** Actions that AWS knows no resource for. */
+const ANYWHERE = (): Reach => ({ Resource: ['*'] });
+
+const ROLES = to(arn('iam', ':ACCOUNT:role/zonewright/*'));
+export const MACHINERY = to(
+  arn('ec2', 'REGION:ACCOUNT:*/*'),
+  arn('ec2', 'REGION::image/*'),
+  arn('ec2', 'REGION::snapshot/*'),
+);
+const HOSTED = to(arn('route53', '::hostedzone/*'));
+const CHECKS = to(arn('route53', '::healthcheck/*'));
+const RECORD_TYPES = 'route53:ChangeResourceRecordSetsRecordTypes';
+const KEYS = to(arn('kms', 'REGION:ACCOUNT:key/*'));
+
+const below = ({ region, bucket }: PolicyPlace, folders: readonly string[]): Reach => ({
+  Resource: folders.map((folder) => `arn:${partitionOf(region)}:s3:::${bucket}/${folder}`),
+});
+
+const RULES: readonly Rule[] = [
+  [/^s3:ListBucket/, ({ region, bucket }) => ({ Resource: [`arn:${partitionOf(region)}:s3:::${bucket}`] })],
+  [/^s3:GetObject$/, (place, host) => below(place, [...FOLDERS[host], ...(READS[host] ?? [])])],
+  [/^s3:/, (place, host) => below(place, FOLDERS[host])],
+  [/^iam:(ListRoles|ListInstanceProfiles)$/, ANYWHERE],
+  // IAM knows no path of what is not there yet, and denies it to whoever may only look below one.
+  [/^iam:GetInstanceProfile$/, to(arn('iam', ':ACCOUNT:instance-profile/*'))],
+  [/^iam:(GetRole|GetRolePolicy|ListRoleTags)$/, to(arn('iam', ':ACCOUNT:role/*'))],
+  [/^iam:.*InstanceProfile/, to(arn('iam', ':ACCOUNT:instance-profile/zonewright/*'))],
+  [
+    /^iam:PassRole$/,
+    (place) => ({
+      ...ROLES(place),
+      Condition: { StringLike: { 'iam:PassedToService': 'ec2.amazonaws.com*' } },
+    }),
+  ],
+  [
+    /^iam:(CreateRole|PutRolePolicy)$/,
+    (place) => ({
+      ...ROLES(place),
+      Condition: { StringEquals: { 'iam:PermissionsBoundary': boundaryArn(place) } },
+    }),
+  ],
+  [/^iam:CreateServiceLinkedRole$/, to(arn('iam', ':ACCOUNT:role/aws-service-role/elasticloadbalancing.*'))],
+  [/^iam:/, ROLES],
+  [/^elasticloadbalancing:Describe|^ec2:GetSubnetCidrReservations/, ANYWHERE],
+  [/^elasticloadbalancing:/, to(arn('elasticloadbalancing', `REGION:ACCOUNT:*/${BALANCER_PREFIX}*`))],
+  [/^ec2:Describe/, ANYWHERE],
+  [
+    // What somebody else made is neither stopped nor removed, nor tagged as ours.
+    /^ec2:(Terminate|Stop|Start|Reboot|Release|Deregister|CreateTags|Delete(?!Route$))/,
+    (place) => ({
+      ...MACHINERY(place),
+      Condition: { Null: { 'aws:ResourceTag/zonewright:operation': 'false' } },
+    }),
+  ],
+  [/^ec2:/, MACHINERY],
+  [/^route53:GetChange$/, to(arn('route53', '::change/*'))],
+  [/^route53:(Create|List(?!ResourceRecordSets|TagsForResource))/, ANYWHERE],
+  [
+    /^route53:ChangeResourceRecordSets$/,
+    (place, host) => ({
+      ...HOSTED(place),
+      ...(host === 'zone' ? { Condition: { 'ForAllValues:StringEquals': { [RECORD_TYPES]: ['TXT'] } } } : {}),
+    }),
+  ],
+  [/^route53:DeleteHealthCheck$/, CHECKS],
+  [
+    /^route53:(ListTags|ChangeTags)ForResource$/,
+    to(arn('route53', '::hostedzone/*'), arn('route53', '::healthcheck/*')),
+  ],
+  [/^route53:/, HOSTED],
+  // Registries of other accounts as well; a role names those that its zone may run images of.
+  [/^ecr:GetAuthorizationToken$/, ANYWHERE],
+  [/^ecr:/, to(arn('ecr', '*:*:repository/*'))],
+  [/^kms:(CreateKey|ListAliases)$/, ANYWHERE],
+  [/^kms:CreateAlias$/, to(arn('kms', `REGION:ACCOUNT:${SEALING_KEY}`), arn('kms', 'REGION:ACCOUNT:key/*'))],
+  [/^kms:TagResource$/, KEYS],
+  [
+    // One that was made twice, never that which seals.
+    /^kms:ScheduleKeyDeletion$/,
+    (place) => ({ ...KEYS(place), Condition: { Null: { 'kms:ResourceAliases': 'true' } } }),
+  ],
+  [
+    /^kms:/,
+    (place) => ({
+      ...KEYS(place),
+      Condition: { 'ForAnyValue:StringEquals': { 'kms:ResourceAliases': [SEALING_KEY] } },
+    }),
+  ],
+];
+
+export function reachOf(action: string, host: PolicyHost, place: PolicyPlace): Reach {
+  const [, reach] = RULES.find(([actions]) => actions.test(action)) ?? [];
+  if (reach === undefined) throw new Error(`No rule says what "${action}" may touch`);
+  return reach(place, host);
+}

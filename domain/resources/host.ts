@@ -1,0 +1,14 @@
+import { z } from 'zod';
+import { invitationSchema } from '../zone/hosts.ts';
+import { resource } from './resource.ts';
+
+/** A machine that is not EC2's: its invitation in the zone store, ready once it has come with its token. */
+export const host = resource({
+  kind: 'host',
+  noun: 'host',
+  plan: invitationSchema.extend({ zone: z.string() }),
+  ref: z.object({ id: z.string(), zone: z.string(), privateIp: z.string() }),
+  identity: 'name',
+  actions: ['s3:GetObject', 's3:PutObject', 's3:DeleteObjectVersion', 's3:ListBucketVersions'],
+  readySeconds: 1,
+});

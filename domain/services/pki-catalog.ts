@@ -1,0 +1,92 @@
+/**
+ * Promenade's list of certificates, in the terms of a zone: what its machines have by themselves, and what becomes
+ * `service_credentials`. https://docs.airshipit.org/promenade/configuration/pki-catalog.html
+ */
+import { z } from 'zod';
+import { credential, EXTRA_NAME } from './credentials.ts';
+
+export const CATALOG = 'promenade/PKICatalog/v1';
+
+const names = z.array(z.string()).default([]);
+const description = z.string().optional();
+const certificate = z.strictObject({
+  ...{ document_name: credential.shape.name, description, common_name: z.string({ error: 'a name' }) },
+  ...{ hosts: names, groups: names, kubernetes_service_names: names },
+});
+type Certificate = z.output<typeof certificate>;
+
+export const catalogSchema = z.object({
+  data: z.strictObject({
+    certificate_authorities: z
+      .record(z.string(), z.strictObject({ description, certificates: z.array(certificate).default([]) }))
+      .default({}),
+    keypairs: z.array(z.strictObject({ name: z.string(), description })).default([]),
+  }),
+});
+
+export interface Converted {
+  /** `<authority>/<document_name>`, or the name of a pair of keys. */
+  readonly document: string;
+  /** What takes its place. */
+  readonly becomes: string;
+  /** For `service_credentials` of the service that has used it. */
+  readonly credential?: z.input<typeof credential>;
+  /** What it has said and its successor does not. */
+  readonly without: readonly string[];
+}
+
+/** The first that fits, by authority and common name: the certificates of `domain/machines/certificates.ts`. */
+const OWN: readonly (readonly [authority: RegExp, commonName: RegExp, becomes: string])[] = [
+  [/^(kubernetes|kubelet)$/, /^system:node:/, 'kubelet-client and kubelet-server of each worker'],
+  [/^kubernetes$/, /^(kube-)?apiserver$/, 'apiserver of each director'],
+  [/^kubernetes$/, /^system:kube-scheduler$/, 'scheduler of each director'],
+  [/^kubernetes$/, /^system:kube-controller-manager$/, 'controller-manager of each director'],
+  [/^kubernetes$/, /^system:kube-proxy$/, 'kube-proxy of each worker'],
+  [/^kubernetes$/, /./, 'nothing lasting: people have "zonewright zone kubeconfig", pods a service account'],
+  [/^kubelet$/, /./, 'apiserver-kubelet-client of each director'],
+  [/^kubernetes-etcd$/, /^(kube-)?apiserver$/, 'apiserver-etcd-client of each director'],
+  [/^kubernetes-etcd$/, /^anchor$/, 'operator-etcd-client of each border'],
+  [/^kubernetes-etcd$/, /./, 'etcd-server of each director'],
+  [/^kubernetes-etcd-peer$/, /./, 'etcd-peer of each director'],
+  [/^kubernetes-agg-api$/, /./, 'front-proxy-client of each director'],
+  [/^calico-etcd(-peer)?$/, /./, 'nothing: the VPC routes pods'],
+];
+
+export const convertCatalog = ({ data }: z.output<typeof catalogSchema>): Converted[] => [
+  ...Object.entries(data.certificate_authorities).flatMap(([authority, { certificates }]) =>
+    certificates.map((one) => converted(authority, one)),
+  ),
+  ...data.keypairs.map(({ name }) => ({
+    document: name,
+    becomes:
+      name === 'service-account'
+        ? 'the key of service accounts of the zone'
+        : `a secret: "zonewright secret set ${name}"`,
+    without: [],
+  })),
+];
+
+function converted(authority: string, one: Certificate): Converted {
+  const { document_name: name, common_name: commonName, groups, kubernetes_service_names: services } = one;
+  const document = `${authority}/${name}`;
+  const hosts = one.hosts.filter((host) => !['localhost', '127.0.0.1'].includes(host));
+  const [, , own] = OWN.find(([by, called]) => by.test(authority) && called.test(commonName)) ?? [];
+  if (own !== undefined) return { document, becomes: own, without: hosts };
+  // A zone signs for nothing but its own names.
+  const isShort = (host: string) => EXTRA_NAME.test(host) && !host.includes('.');
+  const short = [...hosts, ...services.map((service) => service.replace(/\..*/, ''))].filter(isShort);
+  const serves = one.hosts.length + services.length > 0;
+  return {
+    document,
+    becomes: `credentials of a service${short.map((host) => `, ${host}.zone.local`).join('')}`,
+    credential: serves
+      ? { name, server_cert_mode: 'both', extra_san: [...new Set(short)] }
+      : { name, enable_server: false },
+    without: [
+      `CN ${commonName}`,
+      ...groups.map((group) => `group ${group}`),
+      ...hosts.filter((host) => !isShort(host)),
+      ...services,
+    ],
+  };
+}

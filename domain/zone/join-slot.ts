@@ -1,0 +1,41 @@
+/** Which slot and which pool a machine takes that joins. */
+import { InvalidInput, ZonewrightError } from '../errors.ts';
+import type { MachineRole } from '../pki/facts.ts';
+import { directorSlots, nodePodRanges, slotsOf } from './addresses.ts';
+import { machineNamed } from './machine-names.ts';
+import type { ZoneAbout } from './manifest.ts';
+import type { ZoneSpec } from './spec.ts';
+
+/** Workers that a zone has addresses for, and pod ranges. */
+export const workerSlots = ({ kubernetes, network }: ZoneSpec): number =>
+  Math.min(slotsOf('worker', network.cidr), nodePodRanges(kubernetes.podCidr));
+
+/** @param machine the lowest free slot without it */
+export function slotFor({ zone, spec, machines }: ZoneAbout, role: MachineRole, machine?: string): number {
+  const slots = { director: directorSlots(spec), border: slotsOf('border'), worker: workerSlots(spec) }[role];
+  const taken = new Set(machines);
+  if (machine === undefined) {
+    const free = Array.from({ length: slots }, (_, at) => at).find((at) => !taken.has(`${role}-${at}`));
+    if (free !== undefined) return free;
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot join a ${role} to zone "${zone}": its ${slots} slots are taken`,
+    );
+  }
+  const named = machineNamed(machine);
+  if (named?.role !== role || named.slot >= slots) {
+    const expected = `${role}-<slot> with a slot from 0 to ${slots - 1}`;
+    throw new InvalidInput('the name of the machine', [{ path: 'machine', value: machine, expected }]);
+  }
+  if (!taken.has(machine)) return named.slot;
+  throw new ZonewrightError('Conflict', `Cannot join ${machine} to zone "${zone}": its slot is taken`);
+}
+
+export function poolFor({ spec: { workers } }: ZoneAbout, pool?: number): number {
+  if (pool === undefined && workers.length === 1) return 0;
+  if (pool !== undefined && workers[pool] !== undefined) return pool;
+  const pools = workers.map(({ instanceType }, at) => `${at} (${instanceType})`).join(', ');
+  throw new InvalidInput('the pool of the worker', [
+    { path: 'pool', value: pool, expected: `one of ${pools}` },
+  ]);
+}

@@ -1,0 +1,16 @@
+# A list of certificates as Promenade has it. Try it: zonewright pki convert examples/pki-catalog.yaml
+schema: promenade/PKICatalog/v1
+metadata: { schema: metadata/Document/v1, name: shop }
+data:
+  certificate_authorities:
+    kubernetes:
+      certificates:
+        - { document_name: kubelet-a, common_name: 'system:node:a', hosts: [a], groups: ['system:nodes'] }
+    shop:
+      certificates:
+        - document_name: orders
+          common_name: orders
+          hosts: [localhost, checkout, 192.0.2.7]
+          kubernetes_service_names: [orders.shop.svc.cluster.local]
+        - { document_name: auditor, common_name: auditor, groups: [readers] }
+  keypairs: [{ name: service-account }, { name: receipts }]

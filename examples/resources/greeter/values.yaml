@@ -1,0 +1,3 @@
+image: zonewright.dev/busybox:1
+# Needed.
+greeting:

@@ -1,0 +1,67 @@
+import { MACHINE_CONFIG_PATH, type MachineConfigInput } from '../domain/machine-config.ts';
+import { HOST_SECRET, RELAY } from '../domain/machines/host-relay.ts';
+import { authorityProfile } from '../domain/pki/authorities.ts';
+import { CREDENTIALS } from '../domain/services/credentials.ts';
+import { SECRETS } from '../domain/services/secrets.ts';
+import type { ZoneSpec } from '../domain/zone/spec.ts';
+import { INSTALL_PY } from './python/install.ts';
+import { JOIN_HOST_PY } from './python/join-host.ts';
+import { SESSION_PY } from './python/session.ts';
+
+/** Beside the script. */
+export const ARCHIVE = 'recipe.tar.gz';
+
+export interface JoinScript {
+  readonly config: MachineConfigInput;
+  readonly hosts: NonNullable<ZoneSpec['hosts']>;
+  /** Certificate, PEM, of the zone's Kubernetes. */
+  readonly authority: string;
+  readonly token: string;
+  readonly expiresAt: string;
+  readonly archiveSha256: string;
+  /** As EC2 calls it. */
+  readonly architecture: string;
+}
+
+/** A program for Debian's python3 that makes a host a worker. It holds the token, and so is for its owner alone. */
+export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScript): string {
+  const { config, authority } = given;
+  const { environment, files } = proxySettings(hosts, config);
+  const parameters = {
+    ...{ ...given, environment, packages: hosts.packages, expiresAt: Date.parse(expiresAt) / 1_000 },
+    ...{ archive: ARCHIVE, relay: RELAY, configPath: MACHINE_CONFIG_PATH, secretPath: HOST_SECRET },
+    processor: architecture === 'arm64' ? 'aarch64' : architecture,
+    files: { ...files, [authorityProfile('kubernetes', config.domain).path]: authority },
+    keys: ['/etc/kubernetes/pki', '/etc/zonewright/pki', CREDENTIALS, SECRETS],
+  };
+  return [
+    '#!/usr/bin/python3',
+    `# Joins this host to ${config.domain} as ${config.role}-${config.slot}: once, until ${expiresAt}. "join leave" takes it out.`,
+    'import json, os',
+    // JSON never has three quotes in a row.
+    `PARAMS = json.loads(r"""${JSON.stringify(parameters, undefined, 1)}""")`,
+    ...[SESSION_PY, INSTALL_PY, JOIN_HOST_PY],
+  ].join('\n');
+}
+
+/** For the installation, for apt and for containerd, as Promenade has it. Nothing of the zone itself is reached by a proxy. */
+function proxySettings({ cidr, proxy }: JoinScript['hosts'], { cluster, host }: MachineConfigInput) {
+  if (proxy === undefined) return { environment: {}, files: {} };
+  const { url, except } = proxy;
+  const own = [
+    'localhost',
+    '127.0.0.1',
+    '.zone.local',
+    cidr,
+    cluster.podCidr,
+    cluster.serviceCidr,
+    ...(host?.vpcCidrs ?? []),
+  ];
+  const environment = { http_proxy: url, https_proxy: url, no_proxy: [...own, ...except].join() };
+  const variables = Object.entries(environment).map(([name, value]) => `Environment=${name}=${value}\n`);
+  const files = {
+    '/etc/apt/apt.conf.d/50zonewright-proxy': `Acquire::http::Proxy "${url}";\nAcquire::https::Proxy "${url}";\n`,
+    '/etc/systemd/system/containerd.service.d/zonewright-proxy.conf': `[Service]\n${variables.join('')}`,
+  };
+  return { environment, files };
+}

@@ -1,0 +1,135 @@
+/** A load balancer and the tags of a zone. */
+import { DeleteListenerCommand, DeleteLoadBalancerCommand } from '@aws-sdk/client-elastic-load-balancing-v2';
+import assert from 'node:assert/strict';
+import { after, before, suite, test } from 'node:test';
+import { tagActs } from '../../activities/acts/tags.ts';
+import { BalancedPorts, targetsOf } from '../../activities/cloud/balanced-ports.ts';
+import { createAwsEffects } from '../../activities/index.ts';
+import { findLeftovers } from '../../activities/looks/sweep.ts';
+import type { PlanOf } from '../../domain/resources/index.ts';
+import { borderRanges } from '../../domain/zone/addresses.ts';
+import type { InventoryItem } from '../../sandbox/aws/inventory.ts';
+import { startCloud, type Cloud } from './emulator.ts';
+import { deleteUntilGone, effectRunner, inActivity, someOwner, untilSettled } from './run-effect.ts';
+
+const { signal } = new AbortController();
+
+suite('a load balancer', () => {
+  let cloud: Cloud;
+  let effects: ReturnType<typeof createAwsEffects>;
+  let plan: PlanOf<'load-balancer'>;
+  const make = async (kind: keyof typeof effects, planned: object, tags = {}) =>
+    (
+      await effectRunner(kind, effects[kind] as never).create({
+        owner: someOwner(kind),
+        plan: planned as never,
+        tags,
+      })
+    ).id;
+  const runner = () => effectRunner('load-balancer', effects['load-balancer']);
+  const portsOf = (arn: string) => new BalancedPorts(cloud.clients.elb, arn, signal).list();
+  const inventory = () => cloud.front.get('inventory') as Promise<InventoryItem[]>;
+  const balancing = async () =>
+    (await inventory()).filter(({ id }) => id.includes(':elasticloadbalancing:')).map(({ name }) => name);
+
+  before(async () => {
+    cloud = await startCloud();
+    effects = createAwsEffects(cloud.clients, { bucket: await cloud.bucket('store') });
+    const [cidr, availabilityZone] = ['172.16.0.0/26', cloud.zoneA];
+    const vpcId = await make('vpc', { cidr });
+    await make('internet-gateway', { vpcId });
+    plan = {
+      ...{
+        name: 'zw-test',
+        vpcId,
+        ports: [80, 443],
+        targets: ['172.16.0.10', '172.16.0.11'],
+        showsClients: true,
+      },
+      subnetIds: [await make('subnet', { vpcId, cidr, availabilityZone, reserved: borderRanges(cidr) })],
+      securityGroupId: await make('security-group', { vpcId, groupName: 'test', description: 'test' }),
+    };
+  });
+  after(() => cloud.stop());
+
+  for (const action of [
+    'CreateLoadBalancer',
+    'CreateTargetGroup',
+    'RegisterTargets',
+    'CreateListener',
+    'DeleteListener',
+  ])
+    test(`is there once and then not at all, when the answer to ${action} is lost`, async () => {
+      const effect = { kind: 'error', code: 'InternalFailure', status: 500, when: 'after' } as const;
+      await cloud.front.fault({ match: { service: 'elasticloadbalancing', action, times: 1 }, effect });
+      const input = { owner: someOwner(), plan };
+      const ref = await untilSettled((attempt) => runner().create(input, { attempt }));
+      assert.deepEqual(
+        (await runner().describe(input)).map((one) => [one.ref, one.mismatch, one.lacks]),
+        [[ref, [], undefined]],
+      );
+      assert.deepEqual(await balancing(), ['zw-test', 'zw-test-443', 'zw-test-80']);
+      await deleteUntilGone(runner().delete, input);
+      await runner().delete(input);
+      assert.deepEqual(await balancing(), []);
+    });
+
+  test('takes no address of a border, is changed where it stands, and says what it lacks', async () => {
+    const input = { owner: someOwner(), plan };
+    const known = await runner().create(input);
+    const card = cloud.front.network.model?.interfaces.find(({ instanceId }) => instanceId === known.id);
+    assert.match(card?.privateIp ?? '', /\.2\d$/);
+    await assert.rejects(runner().create({ ...input, owner: someOwner() }), /not made by this operation/);
+    const next = { ...plan, ports: [80, 6379], targets: ['172.16.0.11'] };
+    for (let times = 0; times < 2; times++) await runner().effect.amend?.(known, next, [plan], { signal });
+    await untilSettled(() => runner().ready({ ...input, known }));
+    const ports = await portsOf(known.id);
+    assert.deepEqual(ports.map((one) => `${targetsOf(one).join()}:${one.port}`).toSorted(), [
+      '172.16.0.11:6379',
+      '172.16.0.11:80',
+    ]);
+    await cloud.clients.elb.send(
+      new DeleteListenerCommand({ ListenerArn: ports.find(({ port }) => port === 80)?.listener }),
+    );
+    assert.deepEqual((await runner().describe({ ...input, plan: next }))[0]?.lacks, ['port 80']);
+    await deleteUntilGone(runner().delete, input);
+  });
+
+  test('that somebody has deleted leaves its groups to the sweep', async () => {
+    const owner = someOwner();
+    const { id } = await runner().create({ owner, plan });
+    const left = () =>
+      findLeftovers(effects, { scope: { operation: owner.operation }, kinds: ['load-balancer'] }, signal);
+    assert.equal((await left()).length, 1);
+    await cloud.clients.elb.send(new DeleteLoadBalancerCommand({ LoadBalancerArn: id }));
+    for (const { leftover } of await left())
+      await runner().effect.remove(leftover.ref as never, undefined, { signal });
+    assert.deepEqual(await balancing(), []);
+  });
+
+  test('gets other tags with all else of its zone, and keeps those that say whose it is', async () => {
+    const tags = { team: 'a', old: 'yes', third: '3', fourth: '4' };
+    await make('load-balancer', plan, tags);
+    await make('role', { roleName: 'test', statements: [] }, tags);
+    await make('instance-profile', { profileName: 'test', roleName: 'test' }, tags);
+    await make(
+      'hosted-zone',
+      { domain: 'zone.local', vpc: { id: plan.vpcId, region: cloud.aws.region } },
+      tags,
+    );
+    const own = async () => (await inventory()).filter((item) => item.tags['zonewright:zone'] === 'zone03');
+    assert.equal((await own()).filter((item) => item.tags['team'] === 'a').length, 6);
+    for (const changes of [{ team: 'b' }, { old: null }])
+      await inActivity(() =>
+        tagActs(cloud.clients, effects)['zone.tagged']({
+          zone: 'zone03',
+          environment: 'prod.example.com',
+          tags: changes,
+        }),
+      );
+    assert.deepEqual(
+      (await own()).map((item) => `${item.tags['team']} ${item.tags['old']}`),
+      Array(10).fill('b undefined'),
+    );
+  });
+});

@@ -1,0 +1,36 @@
+/** Charts that a zone begins with, rendered by Helm. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { readResources } from '../../clients/zones/initial-resources.ts';
+import { parse } from '../../domain/parse.ts';
+import { resourcesSchema } from '../../domain/zone/initial-resources.ts';
+import { obtain } from '../../sandbox/toolchain/index.ts';
+
+async function rendered(source: object, kubernetesVersion = '1.36.3') {
+  const sources =
+    parse(resourcesSchema, [{ name: 'hello', chart: 'resources/greeter', ...source }], 'the test') ?? [];
+  return (
+    await readResources(sources, join(import.meta.dirname, '../../examples'), {
+      program: () => obtain('helm'),
+      kubernetesVersion,
+    })
+  )[0];
+}
+
+test('a chart is its objects with the values of the file, without its tests', async () => {
+  const [one, same, other] = await Promise.all(
+    ['hi', 'hi', 'ho'].map((greeting) => rendered({ values: { greeting } })),
+  );
+  assert.deepEqual(one?.kinds, { Service: 1, Deployment: 1 });
+  assert.match(one?.text ?? '', /"name":"GREETING","value":"hi"/);
+  assert.deepEqual([one?.digest === same?.digest, one?.digest === other?.digest], [true, false]);
+});
+
+test('what cannot be rendered is refused in the words of Helm', async () => {
+  await assert.rejects(rendered({}), /hello: chart: .*a greeting is needed/);
+  await assert.rejects(rendered({ chart: 'nowhere' }), /nowhere" not found/);
+  await assert.rejects(rendered({ values: { greeting: 'hi' } }, '1.30.0'), /requires kubeVersion/);
+  await assert.rejects(rendered({ path: 'a.yaml' }), /exactly one of path, chart/);
+  await assert.rejects(rendered({ chart: '--post-renderer=x' }), /a Helm chart/);
+});

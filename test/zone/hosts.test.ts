@@ -1,0 +1,200 @@
+/** Plain Debian that EC2 knows nothing of joins a zone by a script, runs a service with credentials, and leaves. */
+import {
+  AuthorizeSecurityGroupIngressCommand,
+  CreateNetworkInterfaceCommand,
+  CreateSecurityGroupCommand,
+  DeleteNetworkInterfaceCommand,
+  DeleteSecurityGroupCommand,
+  ModifyNetworkInterfaceAttributeCommand,
+} from '@aws-sdk/client-ec2';
+import assert from 'node:assert/strict';
+import { cpSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, suite, test } from 'node:test';
+import { loadContext } from '../../connections/contexts.ts';
+import { connectTemporal } from '../../connections/temporal.ts';
+import { GROUP } from '../../domain/zone/node-labels.ts';
+import { entering, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
+import { front, good, run } from '../system/person.ts';
+import { OwnZone } from './own-zone.ts';
+import { killOwn } from './web-service.ts';
+
+const ADDRESS = '192.168.10.5';
+const PAGE = {
+  ...{ num_instances: 1, scheduling_group: 'outside', service_credentials: [{ name: 'page' }] },
+  public_endpoints: [{ name: 'page', port: 8080, scheme: 'http' }],
+  containers: [
+    {
+      ...{ name: 'page', image: 'zonewright.dev/busybox:1', port: 8080 },
+      args: [
+        'sh',
+        '-c',
+        'find /etc/credentials/ >/tmp/index.html; trap exit TERM; httpd -f -p 8080 -h /tmp & wait',
+      ],
+    },
+  ],
+};
+
+suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
+  const zone = new OwnZone(14);
+  const folder = mkdtempSync(join(tmpdir(), 'zonewright-host-'));
+  let host: Machine;
+  let GroupId = '';
+  const script = (out: string, ...more: string[]) =>
+    run(
+      'node',
+      'join-script',
+      zone.name,
+      '--address',
+      ADDRESS,
+      '--via',
+      host.interfaceId,
+      '--out',
+      join(folder, out),
+      '--yes',
+      '--on-failure',
+      'roll-back',
+      ...more,
+    );
+  const carry = (out: string) =>
+    cpSync(join(folder, out), `/proc/${entering(host)[1][1]}/root/root/${out}`, { recursive: true });
+  const onHost = (command: string) =>
+    inside(host, 'env', '-i', 'PATH=/usr/local/bin:/usr/sbin:/usr/bin', 'sh', '-ec', command);
+
+  before(async () => {
+    await zone.create({
+      hosts: { cidr: '192.168.10.0/24', proxy: { url: 'http://proxy.example.com:3128' }, packages: ['tar'] },
+    });
+    const subnet = (await front().inventory()).find(
+      ({ kind, tags }) => kind === 'subnet' && tags['Name'] === `${zone.domain}-public-c`,
+    );
+    // The end of somebody's VPN.
+    const interfaceId = await withEc2(async (ec2) => {
+      ({ GroupId = '' } = await ec2.send(
+        new CreateSecurityGroupCommand({ VpcId: subnet?.parent, GroupName: 'vpn', Description: 'vpn' }),
+      ));
+      await ec2.send(
+        new AuthorizeSecurityGroupIngressCommand({
+          GroupId,
+          IpPermissions: [{ IpProtocol: '-1', IpRanges: [{ CidrIp: '0.0.0.0/0' }] }],
+        }),
+      );
+      const { NetworkInterface: { NetworkInterfaceId = '' } = {} } = await ec2.send(
+        new CreateNetworkInterfaceCommand({ SubnetId: subnet?.id, Groups: [GroupId] }),
+      );
+      await ec2.send(
+        new ModifyNetworkInterfaceAttributeCommand({ NetworkInterfaceId, SourceDestCheck: { Value: false } }),
+      );
+      return NetworkInterfaceId;
+    });
+    await front().bootHost(interfaceId, ADDRESS);
+    host = { id: interfaceId.replace('eni-', 'host-'), interfaceId, privateIp: ADDRESS, publicIp: undefined };
+  });
+  after(async () => {
+    await front().removeHosts();
+    await withEc2(async (ec2) => {
+      await ec2.send(new DeleteNetworkInterfaceCommand({ NetworkInterfaceId: host.interfaceId }));
+      await ec2.send(new DeleteSecurityGroupCommand({ GroupId }));
+    });
+    rmSync(folder, { recursive: true });
+    await zone.destroy();
+  });
+
+  test('a token that nobody comes with expires, and nothing is left or installed', async () => {
+    const { stderr } = await script('late', '--expires', '1s');
+    assert.match(stderr, /its token has expired unused/);
+    assert.match(stderr, /everything was undone/);
+    carry('late');
+    await assert.rejects(onHost('/root/late/join'), /its token has expired/);
+    await assert.rejects(
+      onHost('echo >>/root/late/recipe.tar.gz; /root/late/join'),
+      /expected .*recipe.tar.gz with SHA-256/,
+    );
+    await onHost('test ! -e /usr/local/bin/kubelet');
+  });
+
+  test('it joins by its script, of which no history has the token', async (t) => {
+    const { stderr } = await script('ours', '--detach');
+    assert.match(stderr, /run "\.\/join"/);
+    assert.equal(statSync(join(folder, 'ours/join')).mode & 0o777, 0o700);
+    carry('ours');
+    await killOwn('workers');
+    assert.match(await onHost('cd /root/ours; sha256sum -c SHA256SUMS; ./join'), /this host is ready/);
+    const client = await connectTemporal(loadContext('sandbox'));
+    t.after(() => client.connection.close());
+    const handle = client.workflow.getHandle(`join-${zone.name}-worker-1`);
+    await handle.result();
+    const [, token = assert.fail()] =
+      /"token": "(\w+)"/.exec(readFileSync(join(folder, 'ours/join'), 'utf8')) ?? [];
+    const history = textIn(await handle.fetchHistory());
+    assert.deepEqual([history.includes(ADDRESS), history.includes(token)], [true, false]);
+    assert.match(
+      await onHost('systemctl show -p Environment containerd'),
+      /https_proxy=http:\/\/proxy.example.com:3128/,
+    );
+    assert.match((await good('node', 'list', zone.name)).stdout, /^worker-1 .* ready .* host +192.168.10.5/m);
+    await zone.heals();
+  });
+
+  test('its script may run again, and its token is of no use to another', async () => {
+    assert.match(await onHost('/root/ours/join'), /this host is ready/);
+    const secret = '/etc/zonewright/host-secret';
+    await assert.rejects(
+      onHost(`mv ${secret} /root; trap 'mv /root/host-secret ${secret}' EXIT; /root/ours/join`),
+      /its token has been used/,
+    );
+    assert.match((await script('twice')).stderr, /another than that of worker-1/);
+  });
+
+  test('a service on it has its credentials, and is reached by the border', async () => {
+    await good('node', 'label', zone.name, 'worker-1', `${GROUP}outside=true`, '--yes');
+    writeFileSync(join(folder, 'services.yml'), JSON.stringify({ page: PAGE }));
+    await good(
+      'service',
+      'apply',
+      join(folder, 'services.yml'),
+      '--zone',
+      zone.name,
+      '--yes',
+      '--soak',
+      '1s',
+      '--on-failure',
+      'keep',
+    );
+    const border = await zone.machine('border-0');
+    assert.match(await (await fetch(`http://${border.publicIp}/page/`)).text(), /x509\/page\/server/);
+    assert.match(await kubectl(border, 'get', 'pods', '-o', 'wide'), /page.*i-ffff/);
+    await good('service', 'rm', zone.name, 'page', '--yes');
+  });
+
+  test('no update takes it for a worker too many, and it is no drift', async () => {
+    assert.match((await zone.update({})).stdout, /is as the file says/);
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+  });
+
+  test('it is removed, and leaves without its keys', async () => {
+    assert.match(
+      (await good('node', 'remove', zone.name, 'worker-1', '--yes', '--on-failure', 'keep')).stdout,
+      /join leave/,
+    );
+    await onHost('/root/ours/join leave');
+    assert.equal(
+      await onHost(
+        'find /etc/kubernetes /etc/zonewright /var/lib/zonewright -name "*.key" -o -name "*secret"',
+      ),
+      '',
+    );
+    assert.doesNotMatch(await kubectl(await zone.machine('border-0'), 'get', 'nodes'), /i-ffff/);
+  });
+});
+
+/** All payloads below a part of a history. */
+const textIn = (part: unknown): string =>
+  part instanceof Uint8Array
+    ? Buffer.from(part).toString()
+    : typeof part === 'object'
+      ? Object.values(part ?? {})
+          .map(textIn)
+          .join('')
+      : String(part);

@@ -1,0 +1,138 @@
+/** A zone with what its file may ask for beside the usual: load balancers, a range of its own, disks, tags, a chart. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { get } from 'node:https';
+import { join } from 'node:path';
+import { after, before, suite, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { inside, kubectl, powerCut } from '../system/machines.ts';
+import { front, good, root, run, until } from '../system/person.ts';
+import { lookup, OwnZone } from './own-zone.ts';
+
+suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_000 }, () => {
+  const zone = new OwnZone(13);
+  const database = {
+    instanceType: 'm6id.large',
+    count: 1,
+    pods: false,
+    tenancy: 'dedicated',
+    ephemeral: true,
+    dataVolume: { sizeGib: 8 },
+  };
+  const chart = join(root, 'examples/resources/greeter');
+  before(() =>
+    zone.create({
+      ...{ 'network.cidr': '10.20.0.0/20', 'border.count': 2, 'border.loadBalancer': true },
+      api: { by: 'load-balancer', from: ['198.18.0.0/15'] },
+      workers: [{ instanceType: 't3.medium', count: 1, labels: { 'example.com/pool': 'old' } }, database],
+      tags: { team: 'platform', project: 'one', 'cost center': '7' },
+      resources: [{ name: 'hello', chart, values: { greeting: 'good day' }, role: 'ebs-csi' }],
+    }),
+  );
+  after(async () => {
+    await zone.destroy();
+    assert.deepEqual(await tagsOfAll(), []);
+  });
+
+  /** Each different set of the tags that people have given. */
+  const tagsOfAll = async () => {
+    const own = (await front().inventory()).filter(({ tags }) => tags['zonewright:zone'] === zone.name);
+    return [...Map.groupBy(own, ({ tags }) => `${tags['team']} ${tags['project']}`)].map(([tags, items]) =>
+      items.length === own.length ? tags : `${tags}: ${items.map(({ id }) => id).join()}`,
+    );
+  };
+  const apiSays = async (): Promise<number | undefined> => {
+    const ca = await inside(await zone.machine('director-0'), 'cat', '/etc/kubernetes/pki/ca.crt');
+    const asked = get(`https://director.${zone.domain}:6443/readyz`, {
+      ca,
+      lookup: lookup(),
+      agent: false,
+      signal: AbortSignal.timeout(8_000),
+    });
+    const [answer] = (await once(asked, 'response')) as [IncomingMessage];
+    return answer.resume().statusCode;
+  };
+
+  test('it is as its file says, and a machine has its number in its name', async () => {
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+    assert.deepEqual(await tagsOfAll(), ['platform one']);
+    const border = await zone.machine('border-1');
+    assert.equal(border.privateIp, '10.20.2.10');
+    assert.equal((await inside(border, 'hostname')).trim(), `${border.id}.border-1.zone.local`);
+  });
+
+  test('its chart runs, and the API server reaches pods, as webhooks and aggregated APIs need it', async () => {
+    const path = '/api/v1/namespaces/default/services/hello:80/proxy/';
+    assert.equal(await kubectl(await zone.machine('border-0'), 'get', '--raw', path), 'good day\n');
+  });
+
+  test('the API answers by its name, and never from a slot without a director', async () => {
+    for (let asked = 0; asked < 12; asked++) assert.equal(await apiSays(), 200);
+  });
+
+  test('labels, tags, ports and who reaches the API are changed where they stand', async () => {
+    const { stderr, stdout } = await zone.update({
+      ...{
+        'workers.0.labels': { 'example.com/pool': 'new' },
+        labels: { 'example.com/site': 'a' },
+        tags: { team: 'web' },
+      },
+      ...{ 'border.publicPorts': [80, 6379], 'api.from': ['192.0.2.0/24'] },
+    });
+    assert.match(stderr, /ports of its load balancer:\n {2}\+ tcp 6379\n {2}− tcp 443/);
+    assert.match(stdout, /joined: none; gone: none/);
+    assert.deepEqual(await tagsOfAll(), ['web undefined']);
+    const labelled = await kubectl(
+      await zone.machine('border-0'),
+      'get',
+      'nodes',
+      '-o',
+      'name',
+      '-l',
+      'example.com/pool=new,example.com/site=a',
+    );
+    assert.equal(labelled, `node/${(await zone.machine('worker-0')).id}.worker.zone.local\n`);
+    await assert.rejects(apiSays(), { name: 'AbortError' });
+  });
+
+  test('the data of a worker outlives its machine, its scratch disk does not, and no update deletes it', async () => {
+    const old = await zone.machine('worker-1');
+    await inside(
+      old,
+      'sh',
+      '-ec',
+      'for at in data scratch/0; do mountpoint /srv/$at; echo kept >/srv/$at/row; done; sync',
+    );
+    await good('node', 'replace', zone.name, 'worker-1', '--yes', '--on-failure', 'keep');
+    const next = await zone.machine('worker-1');
+    assert.notEqual(next.id, old.id);
+    assert.equal(await inside(next, 'grep', '-r', 'kept', '/srv'), '/srv/data/row:kept\n');
+    const { stderr } = await run('zone', 'update', zone.file({ 'workers.1.dataVolume.sizeGib': 9 }), '--yes');
+    assert.match(stderr, /no pool has room for worker-1/);
+    assert.deepEqual(await tagsOfAll(), ['web undefined']);
+  });
+
+  test('a border is drained and replaced without a lost request', async (t) => {
+    await zone.serve(2);
+    const load = zone.load();
+    await good('node', 'replace', zone.name, 'border-0', '--yes', '--on-failure', 'keep').finally(() =>
+      load.stop(),
+    );
+    const { sent, failed, errors } = load.report();
+    t.diagnostic(`${failed} of ${sent} requests failed`);
+    assert.deepEqual([sent > 0, failed, errors], [true, 0, {}]);
+  });
+
+  test('a border without power is passed by, though nobody replaces it', async () => {
+    await powerCut(await zone.machine('border-1'));
+    const losesNone = async () => {
+      await sleep(15_000);
+      const load = zone.load();
+      await sleep(3_000);
+      const { sent, failed } = await load.stop();
+      return sent > 20 && failed === 0;
+    };
+    assert.ok(await until('no request to fail', 90, losesNone));
+  });
+});
