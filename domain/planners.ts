@@ -25,6 +25,7 @@ import { planReplace } from './zone/replace.ts';
 import { planRestore } from './zone/restore.ts';
 import { planUpdate, updateOutline } from './zone/update.ts';
 import { planUpgrade } from './upgrade.ts';
+import { hasWaves, inWaves } from './zone/waves.ts';
 
 interface Baked {
   readonly bakeId: string;
@@ -84,8 +85,10 @@ export const planners = {
     });
   },
 
-  CreateZone: async ({ spec, facts }: InputOf<'CreateZone'>, { userData }: PlanMeans) =>
-    planZone(spec, facts, userData.node),
+  CreateZone: async ({ spec, facts }: InputOf<'CreateZone'>, { userData }: PlanMeans) => {
+    const plan = planZone(spec, facts, userData.node);
+    return { ...plan, ...(hasWaves(spec) ? inWaves(plan) : {}) };
+  },
 
   PromoteZone: async ({ zone, ...request }: InputOf<'PromoteZone'>, { sources }: PlanMeans) => {
     const manifest = await sources.manifest(zone);

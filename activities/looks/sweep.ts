@@ -16,6 +16,8 @@ export interface Sweep {
   readonly kept?: readonly string[];
   /** Ids of what is meant, where that is not everything. */
   readonly only?: readonly string[];
+  /** Steps whose work is meant, where those are not all. */
+  readonly steps?: readonly string[] | undefined;
   /** Kinds to look for; all of them without it. */
   readonly kinds?: readonly Kind[];
 }
@@ -68,7 +70,7 @@ export const sweepLooks = (
 
 export async function findLeftovers(
   effects: Partial<Effects>,
-  { scope, kept = [], only, kinds: wanted = kinds }: Sweep,
+  { scope, kept = [], only, steps, kinds: wanted = kinds }: Sweep,
   signal: AbortSignal,
 ): Promise<Item[]> {
   const found = await Promise.all(
@@ -80,7 +82,8 @@ export async function findLeftovers(
     }),
   );
   const isMeant = (id: string) => !kept.includes(id) && (only?.includes(id) ?? true);
-  return found.flat().filter(({ leftover }) => isMeant(leftover.id));
+  const isOfSteps = (step = '') => steps?.includes(step) ?? true;
+  return found.flat().filter(({ leftover }) => isMeant(leftover.id) && isOfSteps(leftover.step));
 }
 
 export function leftOf({ kind, leftover }: Item, because?: string): Left {

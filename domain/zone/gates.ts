@@ -4,6 +4,7 @@ import { delegates, DELEGATION, HOSTED_ZONE, namingSteps } from './dns-steps.ts'
 import { apiEndpoint, machinesOf, type ZoneLayout } from './layout.ts';
 import { borderAddress } from './network-steps.ts';
 import { admissionStep, instanceStep } from './machine-steps.ts';
+import { joinsLater } from './waves.ts';
 
 /** A wait for the world outside: the zone's name must resolve before anything boots in it. */
 export interface DelegationGate {
@@ -34,7 +35,7 @@ export type ZoneGate = DelegationGate | HealthGate;
 
 export function zoneGates(layout: ZoneLayout): ZoneGate[] {
   const { domain, spec } = layout;
-  const workers = machinesOf(layout, 'worker');
+  const workers = machinesOf(layout, 'worker').filter((worker) => !joinsLater(worker));
   return [
     {
       gate: 'delegation',

@@ -1,14 +1,14 @@
 import { ZonewrightError } from '../errors.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { MachineRole } from '../pki/facts.ts';
-import { dependenciesOf, output, type PlannedStep } from '../plan.ts';
+import { dependenciesOf, type PlannedStep } from '../plan.ts';
 import { asHost, mustTakeHost } from './host-steps.ts';
 import type { Host } from './hosts.ts';
 import { poolFor, slotFor } from './join-slot.ts';
 import { joiningConfig, withMembers } from './director-steps.ts';
 import { layOutMachines, placeHost, placeMachine, type MachinePlan, type ZoneLayout } from './layout.ts';
 import { succeedingLabels } from './label.ts';
-import { instanceStep, machineSteps, nodeNameOf, nodeStep, type UserDataOf } from './machine-steps.ts';
+import { machineSteps, type UserDataOf } from './machine-steps.ts';
 import { machineFolder, machineNamed } from './machine-names.ts';
 import { borderAddressSteps } from './network-steps.ts';
 import {
@@ -21,6 +21,7 @@ import {
   type ZoneManifest,
 } from './manifest.ts';
 import { tagged } from './tagged-steps.ts';
+import { withNode } from './node-step.ts';
 
 /** Roles that a machine can join an existing zone in. */
 export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];
@@ -138,26 +139,6 @@ export function planJoin(
   const about = aboutZone(manifest);
   const machines = [...about.machines, ...first];
   return joinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
-}
-
-/**
- * Kubernetes must know this very instance before the node is asked anything. The Node object is the kubelet's work: it
- * is undone once the machine that could make it again is gone.
- */
-function withNode(layout: ZoneLayout, machine: MachinePlan, steps: readonly PlannedStep[]): PlannedStep[] {
-  const { name, role } = machine;
-  const node: PlannedStep = {
-    step: nodeStep(name),
-    kind: 'node',
-    name: `${layout.domain}-${name}`,
-    role,
-    summary: `waiting until Kubernetes knows ${name}`,
-    plan: { node: nodeNameOf(name, role), instanceId: output(instanceStep(name)) },
-    undoneLast: true,
-  };
-  const waits = (step: PlannedStep): PlannedStep =>
-    step.kind === 'node-admission' ? { ...step, after: [...(step.after ?? []), node.step] } : step;
-  return [...steps.map(waits), node];
 }
 
 const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly PlannedStep[]) => [

@@ -1,6 +1,5 @@
 /** What machines are called, and by which steps a manifest knows them. */
 import { ROLES, type MachineRole } from '../pki/facts.ts';
-import type { PartsWanted } from './manifest.ts';
 import { borderAddress } from './network-steps.ts';
 
 /** Steps below it are all of one machine. */
@@ -16,7 +15,7 @@ export function machineNamed(
 }
 
 /** All that comes and goes with a machine: of a border its reserved address, too. */
-export function ofMachine(machine: string): PartsWanted {
+export function ofMachine(machine: string): { readonly prefixes: string[]; readonly steps?: string[] } {
   const named = machineNamed(machine);
   const address = named?.role === 'border' ? { steps: [borderAddress(named.slot)] } : {};
   return { prefixes: [machineFolder(machine)], ...address };

@@ -13,6 +13,7 @@ import { securityGroupSteps } from './security-groups.ts';
 import type { ZoneSpec } from './spec.ts';
 import { tagged } from './tagged-steps.ts';
 import { balancerSteps } from './balancers.ts';
+import { withJoins } from './waves.ts';
 
 export { zoneFactsSchema, type ZoneFacts } from './facts.ts';
 export type { DelegationGate, HealthGate, ZoneGate } from './gates.ts';
@@ -67,7 +68,7 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: UserDataO
       ...accessSteps(layout),
       ...authoritySteps(layout),
       ...dnsSteps(layout),
-      ...machineSteps(layout, userDataOf),
+      ...withJoins(layout, machineSteps(layout, userDataOf)),
     ]),
     gates: zoneGates(layout),
     ...(spec.selfReplace === undefined ? {} : { selfReplace: spec.selfReplace }),

@@ -45,6 +45,8 @@ export interface UpdateOutline extends Pick<UpdatePlan, 'domain' | 'hash' | 'wat
   readonly rules?: number;
   /** etcd is backed up first. */
   readonly backsUp?: boolean;
+  /** Moves that only add workers, which follow one another; `to` is none of them. */
+  readonly adds?: { readonly from: number; readonly to: number };
   /** Names of machines. */
   readonly moves: readonly { readonly join?: string; readonly remove?: string }[];
 }
@@ -114,6 +116,9 @@ function otherSlots(before: ZoneSpec, wanted: ZoneSpec): InputIssue[] {
   return [{ path: 'director.count', value: wanted.director.count, expected }];
 }
 
+const onlyAdds = ({ join, remove }: UpdateMove): boolean =>
+  join?.machine.role === 'worker' && remove === undefined;
+
 export const updateOutline = ({
   domain,
   hash,
@@ -126,6 +131,7 @@ export const updateOutline = ({
   ...{ domain, hash, watch, tags, rules: rules.length, labels: labels.length },
   // A slot without a machine has nothing to lose, and its etcd may not answer until it has one.
   backsUp: moves.some(({ remove }) => remove?.role === 'director' && remove.instanceId !== ''),
+  adds: { from: moves.findIndex(onlyAdds), to: moves.findLastIndex(onlyAdds) + 1 },
   moves: moves.map(({ join, remove }) => ({
     ...(join === undefined ? {} : { join: join.machine.name }),
     ...(remove === undefined ? {} : { remove: remove.machine }),

@@ -111,8 +111,8 @@ export const answers: Answers = {
     world.things = world.things.filter(({ ref }) => !left.includes(ref.id));
     return [];
   },
-  sweep: ({ scope, kept = [] }, world) => ({
-    left: world.left(scope).filter(({ id }) => !kept.includes(id)),
+  sweep: ({ scope, kept = [], steps }, world) => ({
+    left: world.left(scope).filter(({ id, step }) => !kept.includes(id) && (steps?.includes(step) ?? true)),
     againAfterMs: 60_000,
   }),
 };

@@ -1,5 +1,4 @@
 /** Whatever size a zone has: no run of an operation has a long history, and no payload is large. */
-import type { WorkflowHandle } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { keeperId } from '../../domain/keeper/leases.ts';
@@ -14,9 +13,8 @@ import { servicesOf, withSent, withServices } from './running-services.ts';
 import { Server } from './server.ts';
 import { World } from './world.ts';
 import { activeZone } from './zones.ts';
+import { mustBeSmall, runsOf, type Event, type Runs } from './histories.ts';
 
-const MAX_EVENTS = 2_000;
-const MAX_BYTES = 32 * 1024;
 const ZONE = 'zone03';
 /** Of the services that a file names, how many it changes: each takes as long as a roll does. */
 const CHANGED = isGate ? 200 : 16;
@@ -25,37 +23,6 @@ const workers = [{ instanceType: 't3.medium', count: 30 }];
 
 const all = (image: string, count = 200) =>
   servicesOf(Object.fromEntries(Array.from({ length: count }, (_, at) => [`service-${at}`, image])));
-
-type Runs = Awaited<ReturnType<WorkflowHandle['fetchHistory']>>[];
-type Event = NonNullable<Runs[number]['events']>[number];
-
-/** Histories of all runs of a workflow, the latest first. */
-async function runsOf(server: Server, workflowId: string): Promise<Runs> {
-  const runs: Runs = [];
-  for (let runId: string | null | undefined; runId !== '';) {
-    const history = await server.client.workflow.getHandle(workflowId, runId ?? undefined).fetchHistory();
-    runs.push(history);
-    runId = history.events?.[0]?.workflowExecutionStartedEventAttributes?.continuedExecutionRunId ?? '';
-  }
-  return runs;
-}
-
-/** Every payload below a part of a history, with the event that it belongs to. */
-function payloadsIn(part: unknown): number[] {
-  if (part instanceof Uint8Array) return [part.length];
-  return typeof part === 'object' && part !== null ? Object.values(part).flatMap(payloadsIn) : [];
-}
-
-function mustBeSmall(runs: Runs): void {
-  for (const { events } of runs) {
-    assert.ok((events?.length ?? 0) < MAX_EVENTS, `${events?.length} events`);
-    for (const event of events ?? []) {
-      const most = Math.max(0, ...payloadsIn(event));
-      const about = event.activityTaskScheduledEventAttributes?.activityType?.name ?? '';
-      assert.ok(most < MAX_BYTES, `event ${String(event.eventId)} ${about} has ${most} bytes`);
-    }
-  }
-}
 
 suite('in a large zone', () => {
   let server: Server;

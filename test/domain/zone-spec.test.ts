@@ -206,11 +206,11 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     'director.spot',
     /spot instances are not supported yet/,
   ],
-  ['two directors', { 'director.count': 2 }, 'director.count', /^1 or 3$/],
+  ['two directors', { 'director.count': 2 }, 'director.count', /^1, 3 or 5$/],
   ['too many borders', { 'border.count': 31 }, 'border.count', /from 1 to 30/],
   ['no border', { border: undefined }, 'border', /keys and values/],
   ['no workers', { workers: [] }, 'workers', /at least one pool/],
-  ['an empty pool', { 'workers.0.count': 0 }, 'workers[0].count', /from 1 to 129/],
+  ['an empty pool', { 'workers.0.count': 0 }, 'workers[0].count', /from 1 to 990/],
   [
     'more workers than addresses',
     { workers: [65, 65].map((count) => ({ instanceType: 'm6i.large', count })) },

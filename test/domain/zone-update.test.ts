@@ -116,7 +116,7 @@ test('what cannot be changed is refused, each with what the zone has', () => {
   const spec = zoneSpec({ workers: [medium(2), large(1)], zone: 4 });
   assert.throws(
     () => planUpdate(manifest, { spec, imageId: manifest.imageId }, nodeUserData),
-    /zone: 4 — expected 3, as zone "zone03" has it: only machines and ports can be changed/,
+    /zone: 4 — expected 3, as zone "zone03" has it: only machines, ports, labels and tags can be changed/,
   );
 });
 

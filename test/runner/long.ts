@@ -15,6 +15,7 @@ const LONG: Readonly<Record<string, number>> = {
   'test/agents/dns-challenge.test.ts': 1,
   'test/agents/https.test.ts': 3,
   'test/agents/sign-in.test.ts': 1,
+  'test/decisions/scale.test.ts': 2,
   'test/operations/admission.test.ts': 3,
   'test/operations/disturbed.test.ts': 7,
   'test/operations/failed.test.ts': 3,

@@ -100,13 +100,13 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
   /** Asks the API server from a border until it is told to stop. */
   function askAll() {
     let goesOn = true;
-    const answers = { asked: 0, failed: 0, slowestMs: 0 };
+    const answers = { asked: 0, failed: [] as string[], slowestMs: 0 };
     const ask = async () => {
       while (goesOn) {
         const since = Date.now();
         const path = '/api/v1/namespaces/default';
         await kubectl(named('border-0'), '--request-timeout=8s', 'get', '--raw', path).catch(
-          () => (answers.failed += 1),
+          (error: unknown) => answers.failed.push(String(error)),
         );
         answers.asked += 1;
         answers.slowestMs = Math.max(answers.slowestMs, Date.now() - since);
@@ -133,12 +133,17 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
       const seconds = ((Date.now() - since) / 1000).toFixed(1);
       const { asked, failed, slowestMs } = await stop();
       t.diagnostic(
-        `${seconds} s; API: ${asked} answers, the slowest after ${slowestMs} ms, ${failed} failed`,
+        `${seconds} s; API: ${asked} answers, the slowest after ${slowestMs} ms, ${failed.length} failed ${failed.join()}`,
       );
       machines = await machinesOf(ZONE);
       assert.notEqual(named(name).id, old);
       assert.deepEqual(await identity(name), before);
-      assert.equal(failed, 0);
+      // Where the dead one led etcd, the request that waits for the election is told so: no operation can spare it that.
+      const isOfElection = (said: string) => state === 'dead' && said.includes('etcdserver: leader changed');
+      assert.deepEqual(
+        failed.filter((said) => !isOfElection(said)),
+        [],
+      );
       await until('the zone to be healthy', 60, async () => (await show()).health === 'healthy');
     });
 

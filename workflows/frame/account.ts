@@ -50,6 +50,7 @@ export class Account {
 
   readonly step = (step: string, change: Partial<StepView> & Pick<StepView, 'state'>): void =>
     this.#steps.note(step, change);
+  readonly sumUp: StepLog['sumUp'] = (summary) => this.#steps.sumUp(summary);
   readonly during: Waits['during'] = (wait, body) => this.#waits.during(wait, body);
   readonly expecting: Waits['expecting'] = (progressMs, what, body) =>
     this.#waits.expecting(progressMs, what, body);

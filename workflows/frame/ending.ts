@@ -67,16 +67,17 @@ export async function fail(operation: Operation, error: TemporalFailure): Promis
   const entries = kept ? undos.entries.filter((entry) => entry.temporary) : undos.entries;
   const stuck = [...(await unwindOrAsk(entries, operation)), ...(kept ? [] : await takeBackParts(operation))];
   const kinds = kindsOf(operation);
+  const undone = entries.map(({ input }) => input.owner.step);
+  const of = undos.areSummedUp ? undone : undefined;
   const left =
     kept || kinds.length === 0
       ? []
       : await sweep(
           scopeOf(operation),
-          { kept: keptIds(operation, entries), undos: entries, kinds },
+          { kept: keptIds(operation, entries), undos: entries, kinds, of },
           operation,
         );
   account.end(outcome === 'aborted' ? outcome : 'failed');
-  const undone = entries.map(({ input }) => input.owner.step);
   for (const follow of operation.follows)
     await followed(() => follow({ kept, undone, stuck: namesOf(stuck) }));
   const end = { outcome, error: reasonOf(error), stays: undos.stays, left: [...namesOf(stuck), ...left] };

@@ -18,14 +18,14 @@ export const planned = <T extends Planned>(
 ): Promise<PlanMade<T>> => made(operation, type, input, []);
 
 /** Plans that say by themselves of which parts they consist. */
-type Outlined = 'ApplyServices' | 'UpdateZone';
+type Outlined = 'ApplyServices' | 'CreateZone' | 'UpdateZone';
 
 /** The same where all of it is more than a history should carry; `partAt` has the rest. */
 export const outlined = <T extends Outlined>(
   operation: Operation,
   type: T,
   input: PlannerInput<T>,
-): Promise<PlanMade<T>['outline']> => made(operation, type, input, ['outline']);
+): Promise<NonNullable<PlanMade<T>['outline']>> => made(operation, type, input, ['outline']);
 
 /** A part of such a plan, once its turn has come. */
 export async function partAt<T extends Outlined, K extends keyof PlanMade<T> & string>(
@@ -33,7 +33,7 @@ export async function partAt<T extends Outlined, K extends keyof PlanMade<T> & s
   _type: T,
   list: K,
   at: number,
-): Promise<PlanMade<T>[K] extends readonly (infer Part)[] ? Part : never> {
+): Promise<NonNullable<PlanMade<T>[K]> extends readonly (infer Part)[] ? Part : never> {
   const part = [list, at];
   const read = (page: number) =>
     operation.look(

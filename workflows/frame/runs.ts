@@ -41,9 +41,11 @@ const nameOf = ({ id }: Operation, runs: number) => ({ operation: id, of: runTex
  * Goes on as a new run where the history has grown long; returns otherwise. To be called after a part of the work and
  * before another, where nothing is under way. The new run begins the body anew, which finds in `operation.left` how far
  * it was.
+ *
+ * @param most events that this run may have, where the next part adds more than some hundred
  */
-export async function goOn(operation: Operation, left: unknown): Promise<void> {
-  if (!isLong()) return;
+export async function goOn(operation: Operation, left: unknown, most = LONG): Promise<void> {
+  if (!isLong(most)) return;
   const { account, undos, fence, input } = operation;
   const runs = (input.earlier?.runs ?? 0) + 1;
   const legacy: Legacy = { account: account.past, undos: undos.left, fence, left };
@@ -87,4 +89,19 @@ async function readLegacy(operation: Operation, { runs, pages, sha256 }: Earlier
     // To end here would forget what is to be undone. As with a bug, the lease is kept until somebody has looked.
     throw new Error(`Cannot go on: what run ${runs} has left cannot be read`, { cause: error });
   }
+}
+
+/** Steps that an account names one by one, where it is summed up. */
+const NAMED = 300;
+
+/**
+ * Once the account is long, says all that is done by one step: what a run leaves to the next does not grow with the zone.
+ * To be called where nothing is under way or would be undone. The manifest has the parts.
+ *
+ * @param what as a person reads it: "120 workers have joined"
+ */
+export function sumUp({ account, undos }: Operation, what: string): void {
+  if (!undos.areSettled || (!undos.areSummedUp && account.past.steps.length <= NAMED)) return;
+  undos.sumUp(what);
+  account.sumUp(what);
 }

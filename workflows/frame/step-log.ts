@@ -14,6 +14,13 @@ export class StepLog {
     for (const view of steps) this.#steps.set(view.step, view);
   }
 
+  /** One step stands for all that there are. */
+  sumUp(summary: string): void {
+    const { startedAt = now() } = this.views[0] ?? {};
+    this.#steps.clear();
+    this.note('so far', { state: 'done', summary, startedAt });
+  }
+
   note(step: string, change: Partial<StepView> & Pick<StepView, 'state'>): void {
     const known: StepView = this.#steps.get(step) ?? { step, summary: step, state: 'waiting' };
     // Once a step runs again, how it ended before is history.

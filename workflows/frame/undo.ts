@@ -125,6 +125,8 @@ export interface SweepOptions {
   readonly undos: readonly UndoEntry[];
   /** The only kinds that the scope can hold; all without it. */
   readonly kinds?: readonly Kind[];
+  /** The only steps whose work is meant, where `kept` cannot name all that stays. */
+  readonly of?: readonly string[] | undefined;
 }
 
 /**
@@ -133,7 +135,7 @@ export interface SweepOptions {
  */
 export async function sweep(
   scope: SweepScope,
-  { kept, undos, kinds }: SweepOptions,
+  { kept, undos, kinds, of }: SweepOptions,
   operation: Undoing,
 ): Promise<string[]> {
   return CancellationScope.nonCancellable(async () => {
@@ -143,7 +145,7 @@ export async function sweep(
     try {
       for (let round = 1; clean < 2 && (round <= MAX_LOOKS || clean > 0); round++) {
         const summary = `looking for leftovers (${round})`;
-        const look = { scope, kept: [...kept], ...(kinds === undefined ? {} : { kinds }) };
+        const look = { scope, kept: [...kept], steps: of, ...(kinds === undefined ? {} : { kinds }) };
         found = await scheduleActivity<SweepResult>('sweep', [look], { ...options, summary });
         clean = found.left.length === 0 ? clean + 1 : 0;
         const steps = new Set(found.left.map(({ step }) => step));

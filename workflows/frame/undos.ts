@@ -8,6 +8,7 @@ export interface LeftUndos {
   readonly parts?: readonly UndoneBy[];
   readonly stays: readonly string[];
   readonly others: readonly string[];
+  readonly areSummedUp?: boolean;
 }
 
 /** A step that another operation did, and the one that takes it back. */
@@ -20,7 +21,8 @@ export interface UndoneBy {
 export class Undos {
   #entries: readonly UndoEntry[] = [];
   #parts: readonly UndoneBy[] = [];
-  readonly #stays: string[] = [];
+  #stays: string[] = [];
+  #areSummedUp = false;
   readonly #others = new Set<string>();
   readonly #plans = new Set<Promise<unknown>>();
 
@@ -43,6 +45,11 @@ export class Undos {
     return this.#stays.length > 0 && this.#entries.length + this.#parts.length === 0;
   }
 
+  /** True when the account no longer names all that stays. */
+  get areSummedUp(): boolean {
+    return this.#areSummedUp;
+  }
+
   /** Ids of what is shared with other operations, or planted by others: neither undone nor swept. */
   get others(): ReadonlySet<string> {
     return this.#others;
@@ -55,10 +62,12 @@ export class Undos {
 
   get left(): LeftUndos {
     const parts = this.#parts.length === 0 ? {} : { parts: this.#parts };
-    return { entries: this.#entries, ...parts, stays: this.#stays, others: [...this.#others] };
+    const summed = this.#areSummedUp ? { areSummedUp: true } : {};
+    return { entries: this.#entries, ...parts, ...summed, stays: this.#stays, others: [...this.#others] };
   }
 
-  recall({ entries, parts = [], stays, others }: LeftUndos): void {
+  recall({ entries, parts = [], stays, others, areSummedUp = false }: LeftUndos): void {
+    this.#areSummedUp = areSummedUp;
     this.#entries = entries;
     this.#parts = parts;
     this.#stays.push(...stays);
@@ -84,6 +93,12 @@ export class Undos {
     this.#entries = rest;
     if (kind === undefined) this.#parts = [];
     this.#stays.push(what);
+  }
+
+  /** Says all that stays in one sentence. */
+  sumUp(what: string): void {
+    this.#stays = [what];
+    this.#areSummedUp = true;
   }
 
   /** Notes a plan at work: a step is undone only after its do has closed. */

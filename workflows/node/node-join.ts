@@ -1,9 +1,7 @@
 import { operations } from '../../domain/operations.ts';
-import { MINUTE } from '../../domain/durations.ts';
-import { mustRef, type Refs } from '../../domain/plan.ts';
+import { mustRef } from '../../domain/plan.ts';
 import type { JoinPlan } from '../../domain/zone/join.ts';
 import { admissionStep, instanceStep } from '../../domain/zone/machine-steps.ts';
-import { nodeName } from '../../domain/pki/facts.ts';
 import { approve } from '../frame/approval.ts';
 import { leadTo, routerAnswers } from './border.ts';
 import { directorAnswers, etcdAdmits } from './director-joins.ts';
@@ -12,6 +10,7 @@ import type { Operation } from '../frame/operation.ts';
 import { planned } from '../frame/plan.ts';
 import { runOperation } from '../frame/run-operation.ts';
 import { applyPlan } from '../frame/steps.ts';
+import { podAnswers, zoneAnswers } from '../manifest/joins.ts';
 
 export interface NodeJoinResult {
   readonly zone: string;
@@ -66,37 +65,4 @@ export async function joinMachine(
     privateIp: plan.machine.privateIp,
     ...(answered === undefined ? {} : { answered }),
   };
-}
-
-/** Before a machine is paid for: somebody must be there who can say that it has joined. */
-const zoneAnswers = (operation: Operation, zone: string) =>
-  operation.waitFor(
-    'apiserver.ready',
-    {},
-    {
-      what: 'the API server to be ready',
-      giveUpMs: 10 * MINUTE,
-      progressMs: MINUTE,
-      zone,
-    },
-  );
-
-/** The gate of a worker: its node is ready, and a pod on this very node answers the border by the new routes. */
-async function podAnswers(operation: Operation, { machine, hash }: JoinPlan, refs: Refs) {
-  const { zone } = operation.input;
-  const instanceId = mustRef(refs, instanceStep(machine.name));
-  if (machine.role !== 'worker' || zone === undefined) return undefined;
-  const node = nodeName({ instanceId, role: machine.role });
-  await operation.waitFor('node.ready', { node, instanceId }, { what: `node ${node} to be ready`, zone });
-  const probe = { name: `join-${machine.name}-${hash.slice(0, 8)}` };
-  operation.afterFailure(async ({ kept }) => {
-    if (!kept) await operation.mustAct('pod.remove', probe, 'removing the pod that was to answer', { zone });
-  });
-  const answered = await operation.waitFor(
-    'pod.answers',
-    { ...probe, node },
-    { what: `a pod on ${machine.name} to answer`, zone },
-  );
-  await operation.act('pod.remove', probe, 'removing the pod that answered', zone);
-  return answered;
 }

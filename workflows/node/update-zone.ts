@@ -5,13 +5,15 @@ import type { Operation } from '../frame/operation.ts';
 import { doPart } from '../frame/parts.ts';
 import { outlined, partAt } from '../frame/plan.ts';
 import { runOperation } from '../frame/run-operation.ts';
-import { goOn, isLong } from '../frame/runs.ts';
+import { goOn, isLong, sumUp } from '../frame/runs.ts';
 import { amendPart } from '../manifest/amend.ts';
 import { zoneParts } from '../manifest/manifest.ts';
+import { BEFORE_WAVE, joinWave } from '../manifest/joins.ts';
 import { joinMachine } from './node-join.ts';
 import { lookAtMachine, removeMachine } from './remove-machine.ts';
 import { replaceInSlot } from './replace-in-slot.ts';
 import { relabel } from './label-node.ts';
+import { WAVE } from '../../domain/zone/waves.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;
@@ -29,16 +31,21 @@ interface Course {
   readonly labelled?: number;
 }
 
-/** Brings a zone to what its file says, one machine after the other. What failed is undone; what was done stays. */
+/** Brings a zone to what its file says, one machine after the other, but for workers that are only added. What failed is undone; what was done stays. */
 export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
   runOperation(operations.UpdateZone, raw, async (operation, input) => {
     const { outline, done, labelled } =
       (operation.left as Course | undefined) ?? (await begin(operation, input));
     if (labelled !== undefined) await changeInPlace(operation, input, outline, labelled);
     const { moves } = outline;
-    for (let at = done; at < moves.length; at++) {
-      if (at > done) await goOn(operation, { outline, done: at } satisfies Course);
-      await move(operation, input, at);
+    for (let at = done; at < moves.length;) {
+      const together = waveAt(outline, at);
+      if (at > done || together > 1) {
+        sumUp(operation, `${at} of ${moves.length} machines are as the file says`);
+        await goOn(operation, { outline, done: at } satisfies Course, together > 1 ? BEFORE_WAVE : undefined);
+      }
+      await (together > 1 ? wave(operation, input, outline, at, together) : move(operation, input, at));
+      at += together;
     }
     return {
       zone: input.zone,
@@ -94,6 +101,24 @@ async function changeInPlace(
       amendPart(operation, manifest, rules, `changing ${what}`),
     );
   }
+}
+
+/** How many moves from this one on are made at the same time. */
+const waveAt = ({ adds }: UpdateOutline, at: number): number =>
+  adds !== undefined && at >= adds.from && at < adds.to ? Math.min(WAVE, adds.to - at) : 1;
+
+async function wave(
+  operation: Operation,
+  input: Input,
+  { hash }: UpdateOutline,
+  from: number,
+  count: number,
+) {
+  const read = Array.from({ length: count }, (_, at) => partAt(operation, 'UpdateZone', 'moves', from + at));
+  const joins = (await Promise.all(read)).flatMap(({ join = [] }) => join);
+  const [machines, steps] = [joins.map(({ machine }) => machine), joins.flatMap((join) => join.steps)];
+  const refs = new Map(joins.flatMap(({ uses }) => Object.entries(uses)));
+  await joinWave(operation, input, { machines, steps, hash }, refs);
 }
 
 /** Who takes the place of another takes work before that one is touched. */

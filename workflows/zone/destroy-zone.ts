@@ -13,7 +13,7 @@ import { undoOfPart } from '../manifest/parts.ts';
 import { clusterMadeBy } from '../frame/cluster-made.ts';
 import { failureType } from '../frame/failure-types.ts';
 import { runOperation } from '../frame/run-operation.ts';
-import { goOn } from '../frame/runs.ts';
+import { goOn, sumUp } from '../frame/runs.ts';
 import { sweep, unwind } from '../frame/undo.ts';
 
 export interface DestroyZoneResult {
@@ -45,6 +45,7 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
       const steps = next.map(({ step }) => step);
       const summary = `writing the manifest (${steps.length} parts less)`;
       await operation.act('manifest.forget', { ...change(), steps }, summary);
+      sumUp(operation, `the destruction of ${found.domain} has begun`);
       await goOn(operation, found);
     }
     const left = await sweep(
