@@ -7,6 +7,7 @@ import { logs } from './benches/logs.ts';
 import { monitoring } from './benches/monitoring.ts';
 import { operations } from './benches/operations.ts';
 import { pack } from './benches/pack.ts';
+import { production } from './benches/production.ts';
 import { roll } from './benches/roll.ts';
 import { sandbox } from './benches/sandbox.ts';
 import { start } from './benches/start.ts';
@@ -18,6 +19,7 @@ export const BENCHES: readonly Bench[] = [
   sandbox,
   boot,
   operations,
+  production,
   roll,
   hollowRoll,
   largeRoll,

@@ -1,5 +1,7 @@
 /** What the history of an operation tells of its costs: events, bytes, and how long each activity took. */
 import type { Client } from '@temporalio/client';
+import { loadContext } from '../connections/contexts.ts';
+import { connectTemporal } from '../connections/temporal.ts';
 
 export interface OperationFigures {
   readonly workflowId: string;
@@ -78,4 +80,26 @@ export function stage(
   const found = activities.filter(matches);
   if (found.length === 0) return undefined;
   return Math.max(...found.map(({ to }) => to)) - Math.min(...found.map(({ from }) => from));
+}
+
+/** Figures of the only operation of this type that the sandbox has seen. */
+export async function lastOf(type: string): ReturnType<typeof figuresOf> {
+  const client = await connectTemporal(loadContext());
+  try {
+    for await (const { workflowId } of client.workflow.list({ query: `WorkflowType = '${type}'` }))
+      return await figuresOf(client, workflowId);
+    throw new Error(`Cannot find the history of ${type}: expected one in a new sandbox`);
+  } finally {
+    await client.connection.close();
+  }
+}
+
+/** Seconds of an operation in which none of these activities was open. */
+export function beyond({ seconds, activities }: OperationFigures, types: RegExp): number {
+  let [covered, until] = [0, 0];
+  for (const { from, to } of activities.filter(({ type }) => types.test(type))) {
+    covered += Math.max(0, to - Math.max(from, until));
+    until = Math.max(until, to);
+  }
+  return seconds - covered;
 }

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../schema/zone.schema.json
 # A zone: one Kubernetes cluster with its own network, names, authorities and machines.
-# Try it: zonewright zone plan examples/zone.yaml
+# Try it: zonewright zone plan examples/zone.yaml. What else it may say: docs/zone-file.md
 
 environment:
   name: dev
@@ -27,6 +27,7 @@ network:
 border:
   instanceType: t3.small
   # count: 2 # each with an address of its own
+  # loadBalancer: true # passes a dead one by within seconds
   publicPorts: [80, 443]
 
 director:
@@ -40,6 +41,9 @@ workers:
     labels:
       example.com/pool: general
   # - { instanceType: r6i.large, count: 1, pods: false } # named and watched, and given no pods
+
+# api: { by: load-balancer, from: [192.0.2.0/24] } # kubectl without a tunnel
+# tags: { team: platform } # on all that can bear them
 
 # selfReplace: {} # machines that are off or silent are replaced without asking: docs/watch.md
 

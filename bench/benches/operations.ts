@@ -1,12 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { loadContext } from '../../connections/contexts.ts';
-import { connectTemporal } from '../../connections/temporal.ts';
 import { reset } from '../../sandbox/reset.ts';
 import type { SandboxState } from '../../sandbox/state.ts';
 import type { Bench } from '../bench.ts';
 import { callsSince, countCalls, lastSequence } from '../calls.ts';
 import { runCli } from '../cli.ts';
-import { figuresOf } from '../history.ts';
+import { lastOf } from '../history.ts';
 import { withSandbox } from '../home.ts';
 import { Measurements } from '../measurement.ts';
 import { addMemory } from '../memory.ts';
@@ -72,7 +70,7 @@ async function addBeyondBoot(figures: Measurements): Promise<void> {
   if (registered === undefined)
     throw new Error('Cannot tell when the node registered: expected a node.create');
   const boot = registered.to - registered.from;
-  figures.add('beyond the boot of its machine', seconds - boot, { unit: 's', group: JOIN });
+  figures.add('beyond the boot of its machine', seconds - boot, { unit: 's', group: JOIN, target: 3 });
 }
 
 async function step(
@@ -92,16 +90,4 @@ async function step(
   const refused = calls.filter(({ status }) => status >= 400 && status < 500).length;
   figures.add('calls to AWS: answered with 4xx (not there yet)', refused, { unit: 'calls', group: type });
   return stdout;
-}
-
-/** Figures of the only operation of this type that the sandbox has seen. */
-async function lastOf(type: string): ReturnType<typeof figuresOf> {
-  const client = await connectTemporal(loadContext());
-  try {
-    for await (const { workflowId } of client.workflow.list({ query: `WorkflowType = '${type}'` }))
-      return await figuresOf(client, workflowId);
-    throw new Error(`Cannot find the history of ${type}: expected one in a new sandbox`);
-  } finally {
-    await client.connection.close();
-  }
 }

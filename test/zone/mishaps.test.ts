@@ -1,0 +1,71 @@
+/** Each mishap in the middle of each operation that works inside a zone: it comes to its end, and nobody is asked. Rolls: zero-loss. */
+import type { Client } from '@temporalio/client';
+import assert from 'node:assert/strict';
+import { after, before, suite, test } from 'node:test';
+import { loadContext } from '../../connections/contexts.ts';
+import { connectTemporal } from '../../connections/temporal.ts';
+import { drawPoints } from '../operations/harness/kills.ts';
+import { machinesOf } from '../system/machines.ts';
+import { good, until } from '../system/person.ts';
+import { MISHAPS, type Machines } from './mishaps.ts';
+import { OwnZone } from './own-zone.ts';
+
+suite('in the middle of an operation', { timeout: 4_800_000 }, () => {
+  const zone = new OwnZone(15);
+  let client: Client;
+  let machines: Machines;
+  before(async () => {
+    await zone.create({ 'director.etcdVolume': { sizeGib: 8 } });
+    const first = (role: string) => zone.machine(`${role}-0`);
+    machines = {
+      border: await first('border'),
+      director: await first('director'),
+      worker: await first('worker'),
+    };
+    client = await connectTemporal(loadContext('sandbox'));
+  });
+  after(async () => {
+    await client.connection.close();
+    await zone.destroy();
+  });
+
+  /** With the latest event after which something happens, and how many machines run in the end. */
+  const OPERATIONS = [
+    { type: 'NodeJoin', command: ['node', 'join', zone.name, '--yes'], by: 130, running: 4 },
+    { type: 'EtcdBackupRestore', command: ['etcd', 'backup', zone.name], by: 30, running: 4 },
+    { type: 'NodeRemove', command: ['node', 'remove', zone.name, 'worker-1', '--yes'], by: 80, running: 3 },
+  ];
+
+  /** The operation of a type that is at work, once its history has so many events. */
+  async function reached(type: string, event: number) {
+    const query = `WorkflowType = '${type}' AND ExecutionStatus = 'Running'`;
+    const find = async () =>
+      (await Array.fromAsync(client.workflow.list({ query })))[0] ?? assert.fail('none');
+    const handle = client.workflow.getHandle((await until(`${type} to begin`, 120, find, 50)).workflowId);
+    await until(`event ${event}`, 300, async () => (await handle.describe()).historyLength >= event, 50);
+    return handle;
+  }
+
+  for (const [mishap, happen] of Object.entries(MISHAPS))
+    for (const { type, command, by, running } of OPERATIONS)
+      test(`${type}: ${mishap}`, async (t) => {
+        const [event = by] = drawPoints(t.name, 1, 15, by);
+        const disturb = async () => {
+          const handle = await reached(type, event);
+          const since = new Date();
+          await happen(machines);
+          await until('Temporal to answer', 120, () => handle.describe());
+          await handle.result();
+          const { closeTime = since } = await handle.describe();
+          assert.ok(closeTime > since, 'it had ended before');
+          t.diagnostic(`after event ${event}; done ${Math.round((+closeTime - +since) / 1_000)} s later`);
+        };
+        await Promise.all([disturb(), good(...command, '--on-failure', 'roll-back', '--detach')]);
+        assert.equal((await machinesOf(zone.name)).size, running);
+        await zone.heals();
+      });
+
+  test('after all that nothing is there twice, or missing', async () => {
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+  });
+});

@@ -1,0 +1,79 @@
+/** What may happen to a zone of one machine in each role, and to all around it. Each is over, or mends itself, when it returns. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { run } from '../../sandbox/network/commands.ts';
+import { endProcesses } from '../../sandbox/processes.ts';
+import { bornAt, entering, inside, reboot, type Machine } from '../system/machines.ts';
+import { good, sandbox, until } from '../system/person.ts';
+
+export type Machines = Readonly<Record<'border' | 'director' | 'worker', Machine>>;
+
+/** Longer than a request may take. */
+const LASTS_MS = 15_000;
+
+const processes = (...names: string[]) => sandbox().processes.filter(({ name }) => names.includes(name));
+const kill = (machine: Machine, ...units: string[]) =>
+  inside(machine, 'systemctl', 'kill', '--signal=KILL', '--kill-whom=main', ...units);
+
+/** The computer's own `nft`, in the network of a machine. */
+const nft = (machine: Machine, commands: string) =>
+  run('nsenter', [...entering(machine)[1].slice(0, 2), '--net', 'nft', commands]);
+
+export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<unknown>>> = {
+  'Temporal and S3 die': async () => {
+    await endProcesses(processes('temporal', 's3'), 0);
+    await good('sandbox', 'up');
+  },
+  'the emulator stands still, then the front': async () => {
+    for (const { pid } of processes('moto', 'front')) {
+      process.kill(pid, 'SIGSTOP');
+      await sleep(LASTS_MS / 2);
+      process.kill(pid, 'SIGCONT');
+    }
+  },
+  'API server, controllers and both etcds die': ({ director }) =>
+    kill(director, 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd', 'etcd-discovery'),
+  'containerd, agents and HAProxy die': ({ border, worker }) =>
+    Promise.all([
+      kill(worker, 'containerd', 'zonewright-presence', 'zonewright-api-proxy'),
+      kill(
+        border,
+        ...['zone-worker', 'border-agent', 'haproxy', 'api-proxy'].map((unit) => `zonewright-${unit}`),
+      ),
+    ]),
+  'the director hears the border, which hears no answer': async ({ border, director }) => {
+    const chain = `chain in { type filter hook input priority -10; ip saddr ${director.privateIp} drop; }`;
+    await nft(border, `table ip mishap { ${chain}; }`);
+    await sleep(LASTS_MS);
+    await nft(border, 'delete table ip mishap');
+  },
+  'the disk of etcd is full': async ({ director }) => {
+    const file = '/var/lib/zonewright/etcd-volume/ballast';
+    const fill = `fallocate --length 1T ${file}; cat /dev/zero >>${file}`;
+    await assert.rejects(inside(director, 'sh', '-c', fill), /cat: .*No space left/);
+    await sleep(LASTS_MS);
+    await inside(director, 'rm', file);
+  },
+  'each machine boots again': async (machines) => {
+    const all = Object.values(machines);
+    const born = await Promise.all(all.map(bornAt));
+    await reboot(all);
+    const areNew = async () => (await Promise.all(all.map(bornAt))).every((at, n) => at !== born[n]);
+    await until('all to have booted', 300, areNew, 2_000);
+  },
+  "the clock of the zone's worker jumps four minutes": ({ border }) => setClock(border, 240_000),
+};
+
+/** Until the machine boots again: the kernel has one clock for all machines, so it is set wrong inside the process. */
+function setClock(border: Machine, aheadMs: number): Promise<unknown> {
+  const clock = `const { now } = Date;
+    globalThis.Date = new Proxy(Date, {
+      construct: (Real, given) => new Real(...(given.length > 0 ? given : [Real.now()])),
+    });
+    Date.now = () => now() + ${aheadMs};`;
+  const unit = 'zonewright-zone-worker.service';
+  const script = `echo "$0" >/run/clock.cjs; chmod a+r /run/clock.cjs; mkdir -p /run/systemd/system/${unit}.d
+    printf '[Service]\\nEnvironment=NODE_OPTIONS=--require=/run/clock.cjs\\n' >/run/systemd/system/${unit}.d/clock.conf
+    systemctl daemon-reload; systemctl restart ${unit}`;
+  return inside(border, 'sh', '-ec', script, clock);
+}
