@@ -19,13 +19,23 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
   const layers: DestroyStep[][] = [];
   while (rest.length > 0) {
     const needed = new Set(rest.flatMap((entry) => neededBy(entry, rest, manifest)));
-    const free = rest.filter(({ step }) => !needed.has(step));
+    const free = withAllMachines(
+      rest.filter(({ step }) => !needed.has(step)),
+      rest,
+    );
     // Needs that go round cannot come from a plan; the order of making is right then, too.
     const layer = free.length > 0 ? free : rest.slice(-1);
     layers.push(layer.map(withSummary));
     rest = rest.filter((entry) => !layer.includes(entry));
   }
   return layers;
+}
+
+/** EC2 takes a minute to end a machine, or all of them: those that may go wait until the others may, too. */
+function withAllMachines(free: ManifestEntry[], rest: readonly ManifestEntry[]): ManifestEntry[] {
+  const others = free.filter(({ kind }) => kind !== 'instance');
+  const machines = rest.filter(({ kind }) => kind === 'instance');
+  return others.length > 0 && free.length - others.length < machines.length ? others : free;
 }
 
 /** Steps that must outlive this one. Of a step that no plan knows, all that were there when it was made. */

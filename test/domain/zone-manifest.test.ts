@@ -22,6 +22,7 @@ import {
   type ZoneManifest,
 } from '../../domain/zone/manifest.ts';
 import { planOf, randomNumbers, someSpec, zoneFacts, zoneSpec } from './zone-fixtures.ts';
+import { activeZone } from '../decisions/zones.ts';
 
 const AT = '2030-01-31T12:00:00.000Z';
 const LATER = '2030-01-31T12:01:00.000Z';
@@ -179,4 +180,10 @@ test('operations change active zones only', () => {
     type: 'Conflict',
     message: /it is creating by operation "create-zone03.1"/,
   });
+});
+
+test('planDestroy() ends all machines at the same time', () => {
+  const { manifest = assert.fail() } = activeZone();
+  const layers = planDestroy(manifest).filter((layer) => layer.some(({ kind }) => kind === 'instance'));
+  assert.equal(layers.length, 1);
 });

@@ -39,8 +39,10 @@ suite('in the middle of an operation', { timeout: 4_800_000 }, () => {
   /** The operation of a type that is at work, once its history has so many events. */
   async function reached(type: string, event: number) {
     const query = `WorkflowType = '${type}' AND ExecutionStatus = 'Running'`;
-    const find = async () =>
-      (await Array.fromAsync(client.workflow.list({ query })))[0] ?? assert.fail('none');
+    const find = async () => {
+      for await (const found of client.workflow.list({ query })) return found;
+      return assert.fail('none is at work');
+    };
     const handle = client.workflow.getHandle((await until(`${type} to begin`, 120, find, 50)).workflowId);
     await until(`event ${event}`, 300, async () => (await handle.describe()).historyLength >= event, 50);
     return handle;
