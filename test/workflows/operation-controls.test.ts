@@ -24,9 +24,9 @@ before(async () => {
 });
 after(() => frame.close());
 
-async function assertAborted(run: Run): Promise<void> {
+async function assertAborted(run: Run, why = ' (bob: because)'): Promise<void> {
   const failure = await failureOf(run);
-  assert.deepEqual([failure.type, failure.message], ['Aborted', 'Aborted; everything was undone']);
+  assert.deepEqual([failure.type, failure.message], ['Aborted', `Aborted; everything was undone${why}`]);
   assert.deepEqual([...run.cloud.things], []);
   assert.deepEqual(run.cloud.steps('delete').toSorted(), [...new Set(await askedFor(run))].toSorted());
   assert.ok(run.cloud.count('sweep') >= 2);
@@ -158,7 +158,7 @@ describe('controls', { concurrency: 6 }, () => {
     await undo.began;
     await run.handle.cancel().catch((error: unknown) => assert.ok(!(error instanceof WorkflowFailedError)));
     undo.release();
-    await assertAborted(run);
+    await assertAborted(run, '');
   });
 
   test('pause lets what runs end and starts nothing; resume goes on', async () => {

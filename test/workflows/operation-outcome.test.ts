@@ -36,7 +36,7 @@ describe('what has taken over', { concurrency: 3 }, () => {
     const { type, message } = await failureOf(run);
     assert.deepEqual(
       [type, message],
-      ['Aborted', 'Aborted; first has taken over, and that stays; what was begun after that was undone'],
+      ['Aborted', 'Aborted; first has taken over, and that stays; what was begun after that was undone (bob: because)'],
     );
     assert.deepEqual(standing(run), ['first']);
     assert.deepEqual(recorded(run), ['aborted', ['first has taken over']]);
@@ -59,7 +59,7 @@ describe('what has taken over', { concurrency: 3 }, () => {
     await control(run, 'abort');
     read.release();
     const { message } = await failureOf(run);
-    assert.equal(message, 'Aborted; first has taken over, and that stays');
+    assert.equal(message, 'Aborted; first has taken over, and that stays (bob: because)');
     assert.deepEqual(recorded(run), ['aborted', ['first has taken over']]);
   });
 
