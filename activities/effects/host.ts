@@ -1,7 +1,7 @@
 import { ZonewrightError } from '../../domain/errors.ts';
 import { moment } from '../../domain/moment.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { hostKeys } from '../../domain/zone/hosts.ts';
+import { hostKeys } from '../../domain/hosts.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { emptyFolders } from '../cloud/object-removal.ts';
 import { attemptOfObject, ownsObject, putObject, readObject } from '../cloud/objects.ts';

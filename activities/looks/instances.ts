@@ -5,7 +5,7 @@ import { orAbsent } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
 import type { EffectSettings } from '../frame/effect-types.ts';
 import { asActivity } from '../frame/failures.ts';
-import { isHost } from '../../domain/zone/hosts.ts';
+import { isHost } from '../../domain/hosts.ts';
 
 export interface InstanceState {
   readonly instanceId: string;

@@ -5,10 +5,9 @@ import { orNoObject } from '../cloud/kubernetes-errors.ts';
 import type { NoInput } from './account.ts';
 import { asActivity } from '../frame/failures.ts';
 import { instanceOf, unreadiness } from '../cloud/nodes.ts';
+import { isHeld } from './leader-lease.ts';
 
 const DELAY_MS = 1_000;
-/** Leaders renew theirs every 2 s and lose it after 15 s. */
-const FRESH_MS = 30_000;
 
 export interface ApiServerCheck {
   readonly address?: string;
@@ -46,10 +45,9 @@ export const kubernetesLooks = (access: KubernetesAccess) => ({
     const { coordination } = connectKubernetes(access, Context.current().cancellationSignal);
     const leaders = await Promise.all(
       ['kube-controller-manager', 'kube-scheduler'].map(async (name) => {
-        const lease = await orNoObject(coordination.readNamespacedLease({ name, namespace: 'kube-system' }));
-        const renewed = lease?.spec?.renewTime;
-        const age = renewed ? Date.now() - new Date(renewed).getTime() : Infinity;
-        return { name, holder: lease?.spec?.holderIdentity ?? '', isAlive: age < FRESH_MS };
+        const read = () => orNoObject(coordination.readNamespacedLease({ name, namespace: 'kube-system' }));
+        const lease = await read();
+        return { name, holder: lease?.spec?.holderIdentity ?? '', isAlive: await isHeld(lease, read) };
       }),
     );
     const dead = leaders.filter(({ isAlive }) => !isAlive).map(({ name }) => name);

@@ -15,7 +15,7 @@ import type { Clients } from '../cloud/clients.ts';
 import { readManifest } from '../cloud/manifests.ts';
 import type { EffectSettings } from '../frame/effect-types.ts';
 import { asActivity } from '../frame/failures.ts';
-import { isHost } from '../../domain/zone/hosts.ts';
+import { isHost } from '../../domain/hosts.ts';
 
 export interface MachinesWatched {
   readonly bucket: string;

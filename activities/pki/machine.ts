@@ -13,7 +13,7 @@ import { certificatesStep, instanceStep } from '../../domain/zone/machine-steps.
 import { manifestKey, refsOf, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { mustReadManifest } from '../cloud/manifests.ts';
-import { isHost } from '../../domain/zone/hosts.ts';
+import { isHost } from '../../domain/hosts.ts';
 import { mustRef } from '../../domain/plan.ts';
 
 type Plan = PlanOf<'machine-certificates'>;

@@ -2,7 +2,7 @@ import { memberName, type MachineConfig } from '../../domain/machine-config.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import type { MachineFile } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
-import { isHost } from '../../domain/zone/hosts.ts';
+import { isHost } from '../../domain/hosts.ts';
 
 /** Variables of the image's units, from instance metadata. */
 export const nodeEnvironment = (config: MachineConfig, facts: NodeFacts): MachineFile =>

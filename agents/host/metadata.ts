@@ -1,5 +1,5 @@
 import type { MachineConfig } from '../../domain/machine-config.ts';
-import { OUTSIDE } from '../../domain/zone/hosts.ts';
+import { OUTSIDE } from '../../domain/hosts.ts';
 
 /** What a machine asks EC2 about itself, over IMDSv2; a host is told. */
 export interface NodeFacts {

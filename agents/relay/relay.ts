@@ -6,7 +6,7 @@ import { sha256Hex } from '../../domain/hash.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import { parseStored } from '../../domain/stored.ts';
 import { servicesAuthorityKey } from '../../domain/zone/access-steps.ts';
-import { hostKeys, invitationSchema, isHost } from '../../domain/zone/hosts.ts';
+import { hostKeys, invitationSchema, isHost } from '../../domain/hosts.ts';
 import { OWN_KEYS } from '../host/relayed-store.ts';
 import type { MachineStore } from '../host/store.ts';
 

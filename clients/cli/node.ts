@@ -31,8 +31,8 @@ export function addNodeCommands(program: Command): void {
     node
       .command('join-script')
       .argument('<zone>', 'e.g. zone03; created with "hosts"')
-      .requiredOption('--address <address>', 'of the host')
-      .requiredOption('--via <id>', 'gateway or interface by which the VPC reaches it: tgw-…, vgw-…, eni-…')
+      .option('--address <address>', 'of the host; needed')
+      .option('--via <id>', 'gateway or interface by which the VPC reaches it: tgw-…, vgw-…, eni-…; needed')
       .option('--out <folder>', 'for the script; join-<zone>-<machine> without it')
       .option('--expires <duration>', 'how long its token is good; 30m without it', parseDuration)
       .option('--machine <name>', 'which slot, e.g. worker-2; the lowest free one without it')

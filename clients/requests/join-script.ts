@@ -14,7 +14,7 @@ import { moment } from '../../domain/moment.ts';
 import { parse } from '../../domain/parse.ts';
 import { authoritiesFolder } from '../../domain/zone/access-steps.ts';
 import { machineConfig } from '../../domain/zone/configuration.ts';
-import { HOST_ID, hostSchema } from '../../domain/zone/hosts.ts';
+import { HOST_ID, hostSchema } from '../../domain/hosts.ts';
 import { joinSteps, planJoin, type JoinSteps } from '../../domain/zone/join.ts';
 import { aboutZone } from '../../domain/zone/manifest.ts';
 import { ARCHIVE, joinScript, type JoinScript } from '../../machine/join-script.ts';
@@ -27,8 +27,8 @@ import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 
 export interface ScriptWish {
-  readonly address: string;
-  readonly via: string;
+  readonly address?: string;
+  readonly via?: string;
   /** Folder for the script; `join-<zone>-<machine>` without it. */
   readonly out?: string;
   /** Milliseconds. */

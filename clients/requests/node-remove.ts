@@ -9,7 +9,7 @@ import { lookAtNode } from '../zones/look.ts';
 import { findMachine, machinesOf, machineStates, type MachineState } from '../zones/machines.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
-import { isHost } from '../../domain/zone/hosts.ts';
+import { isHost } from '../../domain/hosts.ts';
 import { dataVolumeStep } from '../../domain/zone/slot-steps.ts';
 
 export interface RemoveWish {

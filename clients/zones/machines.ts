@@ -10,7 +10,7 @@ import type { AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { instancesWith } from '../instances.ts';
 import { batchesOf, FILTER_VALUES } from '../../domain/batches.ts';
-import { isHost, OUTSIDE } from '../../domain/zone/hosts.ts';
+import { isHost, OUTSIDE } from '../../domain/hosts.ts';
 import { mustRef } from '../../domain/plan.ts';
 
 export interface ZoneMachine {

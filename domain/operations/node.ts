@@ -3,7 +3,7 @@ import { MINUTE } from '../durations.ts';
 import { JOINING_ROLES } from '../zone/join.ts';
 import { wantedLabels } from '../zone/label.ts';
 import { onZone, type OperationRow } from './row.ts';
-import { hostSchema } from '../zone/hosts.ts';
+import { hostSchema } from '../hosts.ts';
 
 /** How long pods may take to leave before a person is asked, milliseconds. */
 export const drainDeadlineMs = z

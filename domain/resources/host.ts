@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { invitationSchema } from '../zone/hosts.ts';
+import { invitationSchema } from '../hosts.ts';
 import { resource } from './resource.ts';
 
 /** A machine that is not EC2's: its invitation in the zone store, ready once it has come with its token. */

@@ -4,7 +4,7 @@ import { machineKeys } from '../machine-config.ts';
 import { contains, parseCidr } from '../network/cidr.ts';
 import { output, type PlannedStep } from '../plan.ts';
 import { roleStep } from './access-steps.ts';
-import type { Host } from './hosts.ts';
+import type { Host } from '../hosts.ts';
 import type { MachinePlan, ZoneLayout } from './layout.ts';
 import type { ZoneManifest } from './manifest.ts';
 import { ROUTE_TABLES, routeTableStep } from './network-steps.ts';

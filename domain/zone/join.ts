@@ -3,7 +3,7 @@ import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { MachineRole } from '../pki/facts.ts';
 import { dependenciesOf, type PlannedStep } from '../plan.ts';
 import { asHost, mustTakeHost } from './host-steps.ts';
-import type { Host } from './hosts.ts';
+import type { Host } from '../hosts.ts';
 import { poolFor, slotFor } from './join-slot.ts';
 import { joiningConfig, withMembers } from './director-steps.ts';
 import { layOutMachines, placeHost, placeMachine, type MachinePlan, type ZoneLayout } from './layout.ts';

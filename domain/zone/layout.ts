@@ -4,7 +4,7 @@ import { nodePodCidr, slotAddress, zoneAddresses, type SubnetName, type ZoneAddr
 import { groupLabels, NO_PODS } from './node-labels.ts';
 import type { ZoneFacts } from './facts.ts';
 import { zoneDomain, zoneName, type ZoneSpec } from './spec.ts';
-import { OUTSIDE, type Host } from './hosts.ts';
+import { OUTSIDE, type Host } from '../hosts.ts';
 
 /** Where nothing else is said: a director has etcd on it, a worker the images of its pods. */
 const ROOT_GIB: Readonly<Record<MachineRole, number>> = { border: 16, director: 32, worker: 64 };

@@ -7,7 +7,7 @@ import { instanceStep } from './machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest } from './manifest.ts';
 import { carriesPods, groupLabels } from './node-labels.ts';
 import { hasDataOf, labelsOf } from './replace.ts';
-import { isHost } from './hosts.ts';
+import { isHost } from '../hosts.ts';
 
 /** Workers that no pool has room for, or that are not as theirs says, and the pools that lack a worker. */
 export function compareWorkers(next: ZoneManifest): {

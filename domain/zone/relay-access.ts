@@ -2,7 +2,7 @@ import { machineKeys } from '../machine-config.ts';
 import { partitionOf } from '../partitions.ts';
 import type { Output, Planned } from '../plan.ts';
 import type { PlanOf } from '../resources/index.ts';
-import { HOST_ID, hostKeys } from './hosts.ts';
+import { HOST_ID, hostKeys } from '../hosts.ts';
 import type { ZoneLayout } from './layout.ts';
 
 export type Statements = Extract<Planned<PlanOf<'role'>>['statements'], readonly unknown[]>;

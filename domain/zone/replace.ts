@@ -12,7 +12,7 @@ import { hasSlot, planInSlot, type InSlotPlan } from './replace-in-slot.ts';
 import { isSame } from '../services/same.ts';
 import { placeMachine } from './layout.ts';
 import { dataVolumeStep } from './slot-steps.ts';
-import { isHost } from './hosts.ts';
+import { isHost } from '../hosts.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
   /** Which slot the new one takes; the lowest free one without it, or that of a director which leaves it. */

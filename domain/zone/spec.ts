@@ -13,7 +13,7 @@ import { api, border, director, selfReplace, workers } from './machine-fields.ts
 import { signInSchema } from './sign-in.ts';
 import { KUBERNETES_VERSIONS } from './versions.ts';
 import { tagsSchema } from './tags.ts';
-import { hostsSchema } from './hosts.ts';
+import { hostsSchema } from '../hosts.ts';
 
 const environment = z.strictObject({
   /** As people call it; what tells environments apart is their domain. */

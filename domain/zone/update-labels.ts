@@ -7,7 +7,7 @@ import { bearsLabels, compareWorkers, instanceOf, workersOf } from './pools.ts';
 import { labelsOf } from './replace.ts';
 import type { ZoneSpec } from './spec.ts';
 import { changesOf, type Tags } from './tags.ts';
-import { isHost } from './hosts.ts';
+import { isHost } from '../hosts.ts';
 
 /**
  * Only what differs between the two files: what people have given to a node stays.

@@ -137,7 +137,7 @@ test('a border joins; a second boot keeps what is there and asks for nothing', a
   );
   assert.equal(
     readFileSync(at('/proc/sys/kernel/hostname'), 'utf8'),
-    'i-0123456789abcdef0.border.zone.local',
+    'i-0123456789abcdef0.border-0.zone.local',
   );
   assert.match(
     readFileSync(at('/etc/hosts'), 'utf8'),

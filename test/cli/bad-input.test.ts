@@ -98,7 +98,7 @@ const ZONES: readonly (readonly [path: string, value: unknown, line: string | Re
     /workers\[0\]\.spot: .* — expected nothing or false: spot instances/,
   ],
   ['network.nat', 'none', /network\.nat: "none" — expected .*not supported yet/],
-  ['director.count', 2, /director\.count: 2 — expected 1 or 3/],
+  ['director.count', 2, /director\.count: 2 — expected 1, 3 or 5/],
   [
     'environment.domain',
     'Prod.example.com',

@@ -138,12 +138,8 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
       machines = await machinesOf(ZONE);
       assert.notEqual(named(name).id, old);
       assert.deepEqual(await identity(name), before);
-      // Where the dead one led etcd, the request that waits for the election is told so: no operation can spare it that.
-      const isOfElection = (said: string) => state === 'dead' && said.includes('etcdserver: leader changed');
-      assert.deepEqual(
-        failed.filter((said) => !isOfElection(said)),
-        [],
-      );
+      // The proxy cuts what is on its way to a dead one in the moment in which it gives that one up: test/agents/api-proxy.
+      assert.ok(failed.length <= (state === 'dead' ? 1 : 0), failed.join());
       await until('the zone to be healthy', 60, async () => (await show()).health === 'healthy');
     });
 

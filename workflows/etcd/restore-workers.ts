@@ -11,7 +11,7 @@ import type { Operation } from '../frame/operation.ts';
 import { applyPlan } from '../frame/steps.ts';
 import { partsOfSteps } from '../manifest/parts.ts';
 import { unwind, type UndoEntry } from '../frame/undo.ts';
-import { isHost } from '../../domain/zone/hosts.ts';
+import { isHost } from '../../domain/hosts.ts';
 
 interface Place {
   readonly zone: string;
