@@ -1,6 +1,6 @@
 import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { isSame } from '../../domain/services/same.ts';
+import { isSame } from '../../domain/same.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { zoneName } from '../../domain/zone/spec.ts';
 import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/update.ts';

@@ -1,4 +1,4 @@
-import { isSame } from '../../domain/services/same.ts';
+import { isSame } from '../../domain/same.ts';
 import {
   currentRevisions,
   revisionsKey,

@@ -19,7 +19,7 @@ import {
   rollText,
 } from './roll.ts';
 import type { RollOptions, RollPlan, RollRequest } from './roll.ts';
-import { isSame } from './same.ts';
+import { isSame } from '../same.ts';
 import type { ServiceSpec } from './service.ts';
 import { shapeOf, versionOf, type HealthCheck, type ServiceDefinition } from './shape.ts';
 

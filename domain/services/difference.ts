@@ -1,5 +1,5 @@
 /** How two specifications of a service differ, as a person compares them. */
-import { isSame } from './same.ts';
+import { isSame } from '../same.ts';
 import type { ServiceSpec } from './service.ts';
 
 /** One value that differs; absent on the side that does not have it. */

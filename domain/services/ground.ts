@@ -6,7 +6,7 @@ import type { ImageRules } from '../zone/image-rules.ts';
 import { carriesPods, groupsIn } from '../zone/node-labels.ts';
 import { placeWithout, type WorkerNode } from './placement.ts';
 import { emptyRecord, type RecordedService, type ServicesRecord } from './record.ts';
-import { isSame } from './same.ts';
+import { isSame } from '../same.ts';
 import type { ServicesSpec } from './spec.ts';
 
 /** What a plan about services needs to know of their zone. */

@@ -4,7 +4,7 @@
  */
 import type { Placement } from '../resources/service-placement.ts';
 import { sha256Hex } from '../hash.ts';
-import { isSame } from './same.ts';
+import { isSame } from '../same.ts';
 
 /** A worker as placement sees it. */
 export interface WorkerNode {

@@ -3,7 +3,7 @@ import { definitionSchema } from '../discovery/values.ts';
 import { placementSchema } from '../resources/service-placement.ts';
 import { credential, type Credential } from './credentials.ts';
 import { allSecrets } from './oauth2.ts';
-import { isSame } from './same.ts';
+import { isSame } from '../same.ts';
 import { secret, type Secret } from './secrets.ts';
 import { serviceSchema } from './service.ts';
 import type { ServiceDefinition } from './shape.ts';

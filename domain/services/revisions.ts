@@ -1,6 +1,6 @@
 /** What a service was told to be, one time after the other: to look at, and to go back to. */
 import { z } from 'zod';
-import { isSame } from './same.ts';
+import { isSame } from '../same.ts';
 import { serviceSchema } from './service.ts';
 
 const revisionSchema = z.object({

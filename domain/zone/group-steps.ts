@@ -1,5 +1,5 @@
 import { output, type PlannedStep } from '../plan.ts';
-import { isSame } from '../services/same.ts';
+import { isSame } from '../same.ts';
 import type { ZoneLayout } from './layout.ts';
 import { VPC } from './network-steps.ts';
 import { group, rulesStep, securityGroupStep, type Grouped, type Rule, type Rules } from './rules.ts';

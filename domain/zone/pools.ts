@@ -1,5 +1,5 @@
 /** Which pool each worker of a zone belongs to, by what the manifest says of it. */
-import { isSame } from '../services/same.ts';
+import { isSame } from '../same.ts';
 import type { PlanOf } from '../resources/index.ts';
 import { machineNamed } from './machine-names.ts';
 import { placeMachine } from './layout.ts';

@@ -9,7 +9,7 @@ import { aboutZone, partsOf, type ManifestEntry, type ZoneManifest } from './man
 import { carriesPods } from './node-labels.ts';
 import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
 import { hasSlot, planInSlot, type InSlotPlan } from './replace-in-slot.ts';
-import { isSame } from '../services/same.ts';
+import { isSame } from '../same.ts';
 import { placeMachine } from './layout.ts';
 import { dataVolumeStep } from './slot-steps.ts';
 import { isHost } from '../hosts.ts';

@@ -1,5 +1,5 @@
 /** Labels and groups that a zone's file has changed are changed on the nodes that are there. */
-import { isSame } from '../services/same.ts';
+import { isSame } from '../same.ts';
 import { planLabels, type LabelPlan } from './label.ts';
 import { withMade, type ZoneManifest } from './manifest.ts';
 import { groupLabels } from './node-labels.ts';

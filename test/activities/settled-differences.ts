@@ -60,5 +60,5 @@ export const SETTLED: readonly Settled[] = [
     because: 'Filters by tags hold for addresses, too',
     page: 'API_DescribeAddresses.html',
   })),
-  ...[4, 8, 12].map(revoked),
+  ...[4, 5, 8, 12].map(revoked),
 ];

@@ -141,7 +141,7 @@ test('a border joins; a second boot keeps what is there and asks for nothing', a
   );
   assert.match(
     readFileSync(at('/etc/hosts'), 'utf8'),
-    /^127\.0\.0\.1 localhost\n172\.16\.0\.70 i-0123456789abcdef0\.border\.zone\.local node\.zone\.local/,
+    /^127\.0\.0\.1 localhost\n172\.16\.0\.70 \S+\.border-0\.zone\.local i-0123456789abcdef0\.border\.zone\.local node\.zone\.local/,
   );
   assert.match(readFileSync(at('/etc/zonewright/node.env'), 'utf8'), /^ZW_PRIVATE_IP=172\.16\.0\.70$/m);
 

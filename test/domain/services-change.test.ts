@@ -19,7 +19,7 @@ import { instancesText } from '../../domain/services/instances.ts';
 import { withRevision, type Revision } from '../../domain/services/revisions.ts';
 import { planRoll, rollOptionsSchema } from '../../domain/services/roll.ts';
 import { placeService } from '../../domain/services/placement.ts';
-import { isSame } from '../../domain/services/same.ts';
+import { isSame } from '../../domain/same.ts';
 import { servicesSchema } from '../../domain/services/spec.ts';
 import { someWorkers } from './workers.ts';
 

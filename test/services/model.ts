@@ -15,7 +15,7 @@ import {
   SERVICE_LABEL,
   WITHDRAWN_ANNOTATION,
 } from '../../domain/discovery/values.ts';
-import { isSame } from '../../domain/services/same.ts';
+import { isSame } from '../../domain/same.ts';
 import { NAMESPACE } from '../../domain/services/objects.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
 import { someWorkers } from '../domain/workers.ts';

@@ -90,6 +90,10 @@ export class Operation extends Course {
   get lease(): Lease {
     return this.fence ?? { none: this.id };
   }
+  /** True once something stays, whatever becomes of the operation. */
+  get hasKept(): boolean {
+    return this.undos.stays.length > 0;
+  }
   get endsZone(): boolean {
     return this.#endsZone;
   }

@@ -38,7 +38,7 @@ export function manifestWriter(
   const followFailure = async ({ kept, undone, stuck }: FailedEnd) => {
     await flush();
     // A zone that has become active is no longer this creation's to give up.
-    if (kept || (isActive && (undone.length === 0 || operation.undos.stays.length > 0))) return;
+    if (kept || (isActive && (undone.length === 0 || operation.hasKept))) return;
     if (stuck.length === 0) operation.zoneEnds();
     await forget(noted(stuck), stuck.length === 0 ? 'destroyed' : 'destroying');
   };

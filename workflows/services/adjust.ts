@@ -2,7 +2,7 @@ import type { FoundService } from '../../activities/services/found.ts';
 import { added, ended, type Adjustment } from '../../domain/services/change.ts';
 import { instancesText } from '../../domain/services/instances.ts';
 import type { Generation } from '../../domain/services/record.ts';
-import { isSame } from '../../domain/services/same.ts';
+import { isSame } from '../../domain/same.ts';
 import type { Operation } from '../frame/operation.ts';
 import { applyPlan } from '../frame/steps.ts';
 import type { ServicesKeeper } from './record.ts';

@@ -9,7 +9,7 @@ import {
   type RecordedService,
 } from '../../domain/services/record.ts';
 import type { RollPlan } from '../../domain/services/roll.ts';
-import { isSame } from '../../domain/services/same.ts';
+import { isSame } from '../../domain/same.ts';
 import { scheduleAct, scheduleLook } from '../frame/activities.ts';
 import { needsTurn } from '../frame/first-look.ts';
 import type { Operation } from '../frame/operation.ts';

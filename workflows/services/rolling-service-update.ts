@@ -3,7 +3,7 @@ import { operations } from '../../domain/operations.ts';
 import { isRoll, wishHash } from '../../domain/services/change.ts';
 import { instancesText } from '../../domain/services/instances.ts';
 import { generationsOf, type RecordedService, type Running } from '../../domain/services/record.ts';
-import { isSame } from '../../domain/services/same.ts';
+import { isSame } from '../../domain/same.ts';
 import { approve } from '../frame/approval.ts';
 import { planned } from '../frame/plan.ts';
 import { sideBySide } from '../frame/side-by-side.ts';

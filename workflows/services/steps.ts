@@ -4,7 +4,7 @@ import { nodesText } from '../../domain/services/placement.ts';
 import type { RollPlan } from '../../domain/services/roll.ts';
 import type { Adjustment } from '../../domain/services/change.ts';
 import type { Generation } from '../../domain/services/record.ts';
-import { isSame } from '../../domain/services/same.ts';
+import { isSame } from '../../domain/same.ts';
 
 const budgetStep = (service: string) => `services/${service}/budget`;
 /** What comes or goes in several moves has a step for each. */

@@ -71,7 +71,7 @@ async function begin(
   // No abort interrupts it: only what is known to be written is written back.
   await operation.mustAct('manifest.hold', { ...change(), state: 'destroying' }, 'taking the zone over');
   operation.afterFailure(async () => {
-    if (hasBegun(operation)) return;
+    if (operation.hasKept) return;
     const before = { ...change(), made: [], state: found.state };
     await operation.mustAct('manifest.note', before, `writing that the zone is ${found.state} as before`);
   });
@@ -118,11 +118,8 @@ async function mayStay(operation: Operation, round: number, because: string): Pr
 }
 
 const begins = (operation: Operation, domain: string): void => {
-  if (!hasBegun(operation)) operation.keep(`the destruction of ${domain} has begun`);
+  if (!operation.hasKept) operation.keep(`the destruction of ${domain} has begun`);
 };
-
-/** Whether anything may be gone. */
-const hasBegun = ({ undos }: Operation): boolean => undos.stays.length > 0;
 
 async function unmake(
   operation: Operation,

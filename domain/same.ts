@@ -1,4 +1,4 @@
-import { canonicalJson } from '../hash.ts';
+import { canonicalJson } from './hash.ts';
 
 /** Equal as JSON, in whatever order their keys are. */
 export const isSame = (a: unknown, b: unknown): boolean =>
