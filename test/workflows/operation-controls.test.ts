@@ -62,12 +62,13 @@ describe('controls', { concurrency: 6 }, () => {
   }
 
   for (const [name, end] of Object.entries(ENDINGS)) {
+    const why = name === 'abort' ? undefined : '';
     test(`${name} reaches a step that heeds it`, async () => {
       const run = await frame.start('ToyZone');
       const held = run.cloud.hold('instance.create machine', { heedsCancel: true });
       await held.began;
       await end(run);
-      await assertAborted(run);
+      await assertAborted(run, why);
     });
 
     test(`${name} while it waits`, async () => {
@@ -82,7 +83,7 @@ describe('controls', { concurrency: 6 }, () => {
         (count) => count === 1,
       );
       await end(run);
-      await assertAborted(run);
+      await assertAborted(run, why);
       assert.equal(run.cloud.count('toy.settled'), 1);
     });
 
@@ -92,7 +93,7 @@ describe('controls', { concurrency: 6 }, () => {
       );
       await asked(run);
       await end(run);
-      await assertAborted(run);
+      await assertAborted(run, why);
       assert.equal((await explain(run)).question, undefined);
     });
 
@@ -104,7 +105,7 @@ describe('controls', { concurrency: 6 }, () => {
       vpc.release();
       await untilStep(run, 'vpc', 'done');
       await end(run);
-      await assertAborted(run);
+      await assertAborted(run, why);
       assert.deepEqual(run.cloud.steps('create').toSorted(), ['role', 'vpc']);
     });
 
@@ -114,7 +115,7 @@ describe('controls', { concurrency: 6 }, () => {
       await look.began;
       await end(run);
       look.release();
-      await assertAborted(run);
+      await assertAborted(run, why);
     });
   }
 
