@@ -50,6 +50,11 @@ before(async () => {
   await front.iam.send(new CreateRoleCommand({ RoleName: 'worker-aws', ...trust }));
   const policy = { RoleName: 'worker-aws', PolicyName: 'own', PolicyDocument: document('aws') };
   await front.iam.send(new PutRolePolicyCommand(policy));
+  // Workers may give any tag to what they make; this account forbids one.
+  const Condition = { 'ForAllValues:StringLike': { 'aws:TagKeys': ['team'] } };
+  const Statement = [{ Effect: 'Deny', Action: ['ec2:CreateTags'], Resource: ['*'], Condition }];
+  const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
+  await front.iam.send(new PutRolePolicyCommand({ ...policy, PolicyName: 'no-team', PolicyDocument }));
   const session = new AssumeRoleCommand({ RoleArn: ROLE, RoleSessionName: 'test' });
   const { Credentials } = await front.sts.send(session);
   const { AccessKeyId = '', SecretAccessKey = '', SessionToken = '' } = Credentials ?? {};

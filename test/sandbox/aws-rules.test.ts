@@ -137,7 +137,7 @@ test('a NAT gateway is pending, then available, takes a free address of its subn
       .NatGateway!;
   const { NatGatewayId: id = '', State, NatGatewayAddresses } = await create();
   assert.equal(State, 'pending');
-  assert.match(NatGatewayAddresses![0]!.PrivateIp!, /^172\.\d+\.0\.4$/);
+  assert.match(NatGatewayAddresses![0]!.PrivateIp!, /^172\.\d+\.0\.10$/);
   assert.equal(front.network.model?.natGateways.find((each) => each.id === id)?.available, false);
   await until(async () => (await natGateway(id)).State === 'available');
   assert.equal((await create()).NatGatewayId, id);

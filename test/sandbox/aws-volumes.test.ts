@@ -41,7 +41,8 @@ test('a volume is attached in its time, to a running instance of its zone, and s
   const [id, elsewhere] = [await create('us-east-1a'), await create('us-east-1b')];
   assert.equal((await look(id)).State, 'creating');
   assert.equal(await refusal(create('us-east-1x')), 'InvalidZone.NotFound');
-  const launch = new RunInstancesCommand({ ImageId, SubnetId, MinCount: 1, MaxCount: 1 });
+  const withoutDisks = { ImageId, InstanceType: 't3.micro' } as const;
+  const launch = new RunInstancesCommand({ ...withoutDisks, SubnetId, MinCount: 1, MaxCount: 1 });
   const InstanceId = (await ec2.send(launch)).Instances![0]!.InstanceId!;
   const attach = (VolumeId: string) =>
     ec2.send(new AttachVolumeCommand({ VolumeId, InstanceId, Device: '/dev/sdf' }));
