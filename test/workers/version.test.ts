@@ -96,7 +96,12 @@ suite('releases side by side', () => {
     old = await release('old');
     const [operation, keeper] = [await begin('ToyOperation'), await begin('ToyKeeper')];
     next = await release('new');
-    assert.deepEqual(await states(t), { [old.version]: 'draining', [next.version]: 'current' });
+    // Just after a change the server has been seen to say that there is no such deployment.
+    const both = await eventually(
+      () => states(t),
+      (seen) => next.version in seen,
+    );
+    assert.deepEqual(both, { [old.version]: 'draining', [next.version]: 'current' });
     assert.equal(await endOf(await begin('ToyOperation')), 'new');
     assert.equal(await isPolled(env.client, QUEUE, 'workflows', old.version), true);
     assert.equal(await isPolled(env.client, QUEUE, 'workflows', 'no such version'), false);
