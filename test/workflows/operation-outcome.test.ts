@@ -36,7 +36,10 @@ describe('what has taken over', { concurrency: 3 }, () => {
     const { type, message } = await failureOf(run);
     assert.deepEqual(
       [type, message],
-      ['Aborted', 'Aborted; first has taken over, and that stays; what was begun after that was undone (bob: because)'],
+      [
+        'Aborted',
+        'Aborted; first has taken over, and that stays; what was begun after that was undone (bob: because)',
+      ],
     );
     assert.deepEqual(standing(run), ['first']);
     assert.deepEqual(recorded(run), ['aborted', ['first has taken over']]);
