@@ -20,7 +20,7 @@ export async function claimAddress(
   const [network, bits] = ipaddr.IPv4.parseCIDR(textOf(subnet, 'cidrBlock') ?? '');
   const start = numberOf(network.toString());
   const end = start + 2 ** (32 - bits) - 1;
-  const taken = await takenAddresses(world, subnetId);
+  const taken = await takenAddresses(world, subnetId, wanted);
   if (wanted === undefined) {
     for (let number = start + RESERVED_AT_START; number < end; number++) {
       if (!taken.has(addressOf(number))) return addressOf(number);
@@ -44,10 +44,12 @@ export async function claimAddress(
   return wanted;
 }
 
-async function takenAddresses(world: World, subnetId: string): Promise<Set<string>> {
+/** @param only where no other is of interest: a subnet may have hundreds */
+async function takenAddresses(world: World, subnetId: string, only?: string): Promise<Set<string>> {
   const found = await world.read('DescribeNetworkInterfaces', {
     'Filter.1.Name': 'subnet-id',
     'Filter.1.Value.1': subnetId,
+    ...(only === undefined ? {} : { 'Filter.2.Name': 'private-ip-address', 'Filter.2.Value.1': only }),
   });
   const taken = new Set<string>();
   for (const each of itemsOf(found, 'networkInterfaceSet')) {

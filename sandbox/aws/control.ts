@@ -8,6 +8,7 @@ import type { InventoryItem } from './inventory.ts';
 import { readAll } from './passage.ts';
 import type { Quotas } from './profiles.ts';
 import { hostSchema } from './hosts.ts';
+import type { HollowDoor } from './hollow.ts';
 
 export interface ControlParts {
   readonly log: CallLog;
@@ -23,13 +24,18 @@ export interface ControlParts {
   readonly setLink: (instanceId: string, up: boolean) => Promise<void>;
   readonly bootHost: (host: z.output<typeof hostSchema>) => Promise<{ readonly id: string }>;
   readonly removeHosts: () => Promise<void>;
+  readonly hollow: HollowDoor;
   /** What the account may have. */
   readonly quotas: Quotas;
 }
 
 const domainSchema = z.strictObject({ domain: z.string().regex(/^([a-z0-9-]+\.)+[a-z0-9-]+\.?$/) });
 
-const quotasSchema = z.strictObject({ vCpus: z.number(), addresses: z.number(), vpcs: z.number() }).partial();
+const quotasSchema = z
+  .strictObject({ vCpus: z.number(), addresses: z.number(), vpcs: z.number(), routes: z.number() })
+  .partial();
+
+const hollowSchema = z.strictObject({ instanceType: z.string().optional() });
 
 const linksSchema = z.strictObject({ instances: z.array(z.string()), up: z.boolean() });
 
@@ -64,6 +70,12 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   'POST /_sandbox/hosts': async ({ bootHost }, request) =>
     bootHost(hostSchema.parse(JSON.parse((await readAll(request)).toString()))),
   'DELETE /_sandbox/hosts': ({ removeHosts }) => removeHosts().then(() => ({ ok: true })),
+  'POST /_sandbox/hollow': async ({ hollow }, request) => {
+    hollow.choose(hollowSchema.parse(JSON.parse((await readAll(request)).toString())).instanceType);
+    return { ok: true };
+  },
+  'GET /_sandbox/hollow': ({ hollow }) => hollow.running(),
+  'GET /_sandbox/hollow/instance': ({ hollow }, _, url) => hollow.instance(url.searchParams.get('id') ?? ''),
   'POST /_sandbox/domains': async ({ registerDomain }, request) => {
     const body: unknown = JSON.parse((await readAll(request)).toString());
     await registerDomain(domainSchema.parse(body).domain);

@@ -23,6 +23,8 @@ export interface InstanceRecord {
   /** Disks of its type: what is on them outlives a reboot, and no stop. */
   readonly diskIds: readonly string[];
   readonly interfaceId: string;
+  /** It has no machine: see `hollow.ts`. */
+  readonly isHollow: boolean;
   /** Interfaces that go when the instance goes. */
   readonly ownInterfaceIds: readonly string[];
   readonly privateIp: string;

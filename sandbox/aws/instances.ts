@@ -25,6 +25,7 @@ export class Instances {
   readonly #records = new Map<string, InstanceRecord>();
   readonly #order = new Mutexes();
   #closing = false;
+  hollowType: string | undefined;
 
   constructor(parts: InstanceParts) {
     this.#parts = parts;
@@ -74,7 +75,7 @@ export class Instances {
 
   reboot(record: InstanceRecord): void {
     this.#enqueue(record, async () => {
-      if (record.state === 'running') await this.#parts.machines.reboot(record.id);
+      if (record.state === 'running' && !record.isHollow) await this.#parts.machines.reboot(record.id);
     });
   }
 
@@ -111,7 +112,7 @@ export class Instances {
     this.#enqueue(record, async () => {
       if (record.state !== 'pending' && record.state !== 'running') return;
       try {
-        await this.#bootMachine(record);
+        if (!record.isHollow) await this.#bootMachine(record);
         if (record.state === 'pending') record.state = 'running';
       } catch (error) {
         console.error(`Cannot boot ${record.id}`, error);
@@ -148,7 +149,7 @@ export class Instances {
     for (const id of record.diskIds) await machines.volumes.remove(id);
     await ec2Lock.run(async () => {
       await releaseRecords(emulator, record);
-      await mirror.apply();
+      if (!record.isHollow) await mirror.apply();
     });
     await images.removeUnused(this.layersInUse(record));
     record.state = 'terminated';

@@ -8,6 +8,7 @@ import type { World } from './world.ts';
 import { itemsOf, objectOf, parseXml, textOf } from './xml.ts';
 import type { XmlObject } from './xml.ts';
 import { listBalancers } from './balancer-inventory.ts';
+import { allPages } from '../../domain/pages.ts';
 
 export interface InventoryItem {
   /** As in ARNs: `vpc`, `natgateway`, `security-group`; for what is not EC2's: `role`, `hosted-zone`, `s3-prefix` … */
@@ -34,11 +35,14 @@ export async function takeInventory(world: World, s3: S3Server): Promise<Invento
 }
 
 async function listKind(world: World, kind: Kind): Promise<InventoryItem[]> {
-  const fields = await world.read(kind.describe);
-  const items =
-    kind.describe === 'DescribeInstances'
-      ? itemsOf(fields, 'reservationSet').flatMap((each) => itemsOf(each, kind.set))
-      : itemsOf(fields, kind.set);
+  const items = await allPages<XmlObject, string>(async (NextToken) => {
+    const fields = await world.read(kind.describe, NextToken === undefined ? {} : { NextToken });
+    const sets = kind.describe === 'DescribeInstances' ? itemsOf(fields, 'reservationSet') : [fields];
+    return {
+      items: sets.flatMap((each) => itemsOf(each, kind.set)),
+      next: textOf(fields, 'nextToken') || undefined,
+    };
+  });
   return items.flatMap((item): InventoryItem[] => {
     const id = textOf(item, kind.idField);
     if (id === undefined || isImplicit(world, kind, item)) return [];

@@ -1,8 +1,9 @@
 /** Keeps the computer's network equal to the emulator's records. */
 import type { Network } from '../network/model.ts';
 import type { Emulator } from './emulator.ts';
+import type { InstanceRecord } from './instance-record.ts';
 import { modelOf, SOURCES } from './network-records.ts';
-import type { Guests, NatState, NetworkRecords, PublicIpOf, Source } from './network-records.ts';
+import type { Guests, NatState, NetworkRecords, Source } from './network-records.ts';
 import { itemsOf } from './xml.ts';
 
 /** Calls that change EC2's records and never the network. */
@@ -27,7 +28,7 @@ export class NetworkMirror {
   readonly #emulator: Emulator;
   readonly #network: Network;
   readonly #natGateways: (id: string) => NatState | undefined;
-  readonly #publicIpOf: PublicIpOf;
+  readonly #instances: () => readonly InstanceRecord[];
   readonly #records: NetworkRecords = {};
   #applied = '';
   readonly guests: Guests = new Map();
@@ -36,9 +37,9 @@ export class NetworkMirror {
     emulator: Emulator,
     network: Network,
     natGateways: (id: string) => NatState | undefined,
-    publicIpOf: PublicIpOf,
+    instances: () => readonly InstanceRecord[],
   ) {
-    this.#publicIpOf = publicIpOf;
+    this.#instances = instances;
     this.#emulator = emulator;
     this.#network = network;
     this.#natGateways = natGateways;
@@ -52,11 +53,18 @@ export class NetworkMirror {
 
   /** Reads what may have changed and has the network follow. */
   async apply(changed: readonly Source[] = ALL): Promise<void> {
+    const machines = this.#instances().filter(({ isHollow, state }) => !isHollow && state !== 'terminated');
+    const ids = machines.map(({ id }, at) => [`InstanceId.${at + 1}`, id] as const);
     const read = async (source: Source): Promise<void> => {
-      this.#records[source] = itemsOf(await this.#emulator.ec2(SOURCES[source]), source);
+      // Unasked, the emulator tells of the first hundred instances that there ever were.
+      const only = source === 'reservationSet' ? ids : undefined;
+      const found =
+        only?.length === 0 ? {} : await this.#emulator.ec2(SOURCES[source], Object.fromEntries(only ?? []));
+      this.#records[source] = itemsOf(found, source);
     };
     await Promise.all(changed.map(read));
-    const model = modelOf(this.#records, this.#natGateways, this.#publicIpOf, this.guests);
+    const publicIpOf = (id: string) => machines.find((one) => one.id === id)?.publicIp;
+    const model = modelOf(this.#records, this.#natGateways, publicIpOf, this.guests);
     const text = JSON.stringify(model);
     if (text === this.#applied) return;
     this.#applied = '';

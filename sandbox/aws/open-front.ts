@@ -30,6 +30,7 @@ import { itemsOf, textOf } from './xml.ts';
 import { requireInstance } from './rules/describe-instances.ts';
 import type { StartBalancer } from '../balancer/model.ts';
 import { bootHost, removeHosts } from './hosts.ts';
+import { hollowDoor } from './hollow.ts';
 
 export interface FrontOptions {
   readonly home: string;
@@ -77,6 +78,7 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
     front.read('ec2', action, params),
   );
   const access = new Access({ ...world, unseenMs: world.delays.policyMs });
+  const metadata = new FrontMetadata(world);
   let register = (_domain: string): Promise<void> => Promise.resolve();
   const controlParts: ControlParts = {
     ...{ log, faults, computer: addresses.computer, quotas: world.quotas },
@@ -84,6 +86,7 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
     health: async () => void (await emulator.ec2('DescribeRegions')),
     setLink: (id: string, up: boolean) => setLink(world, id, up),
     bootHost: (host) => bootHost(world, home, host),
+    hollow: hollowDoor(world, metadata),
     removeHosts: () => removeHosts(world),
     registerDomain: (domain: string) => register(domain),
   };
@@ -96,7 +99,7 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
   await removeDefaultVpcs(emulator);
   await world.mirror.apply();
   return {
-    ...{ metadata: new FrontMetadata(world), route53: world.route53, faults, world },
+    ...{ metadata, route53: world.route53, faults, world },
     listen: (host, port) => front.listen(host, port),
     registerSourceImage: (name, folder) => world.images.registerSource(name, folder),
     onDomain: (listener) => void (register = listener),
@@ -125,7 +128,7 @@ function makeWorld(
     emulator,
     network,
     (id) => natGateways.stateOf(id),
-    (id): string | undefined => instances.get(id)?.publicIp,
+    (): Instances['all'] => instances.all,
   );
   const ec2Lock = new Mutex();
   const { haltSeconds } = delays;
@@ -140,7 +143,7 @@ function makeWorld(
 
 async function setLink(world: World, instanceId: string, up: boolean): Promise<void> {
   const record = requireInstance(world, instanceId);
-  await world.network.setLink(record.interfaceId, up);
+  if (!record.isHollow) await world.network.setLink(record.interfaceId, up);
   record.isCutOff = !up;
 }
 

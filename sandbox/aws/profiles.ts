@@ -24,7 +24,12 @@ export interface Quotas {
   vCpus: number;
   addresses: number;
   vpcs: number;
+  /** Of one table, beside its local one. */
+  routes: number;
 }
+
+/** From so many on a quota is none: nothing is counted. */
+export const MANY = 10_000;
 
 export interface Profile {
   readonly delays: Delays;
@@ -50,7 +55,7 @@ const usual: Profile = {
   },
   windowMs: 2_000,
   copyBytes: 5 * 1024 ** 3,
-  quotas: { vCpus: Infinity, addresses: Infinity, vpcs: Infinity },
+  quotas: { vCpus: Infinity, addresses: Infinity, vpcs: Infinity, routes: Infinity },
   closedZones: '',
   notOffered: {},
 };
@@ -67,7 +72,7 @@ const hostile = {
     volumeMs: 10_000,
   },
   windowMs: 60_000,
-  quotas: { vCpus: 5, addresses: 5, vpcs: 5 },
+  quotas: { vCpus: 5, addresses: 5, vpcs: 5, routes: 500 },
   unseenSeconds: [1, 20] as const,
   requestRates: 1,
   closedZones: 'a',

@@ -17,6 +17,7 @@ import type { StaleReads } from './stale-reads.ts';
 import { strike } from './striking.ts';
 import type { World } from './world.ts';
 import type { XmlObject } from './xml.ts';
+import { isOfHollow } from './hollow.ts';
 
 /** The front itself, where it looks something up. */
 const INTERNAL: Identity = { kind: 'admin', arn: 'internal', userId: 'internal' };
@@ -146,13 +147,8 @@ export class Front {
     if (isRead(call.action)) return chain(call);
     if (call.service === 'iam') return access.change(call.params.get('RoleName'), () => chain(call));
     if (call.service !== 'ec2') return chain(call);
-    return world.ec2Lock.run(async () => {
-      try {
-        return await chain(call);
-      } finally {
-        await world.mirror.follow(call.action);
-      }
-    });
+    const follow = async () => isOfHollow(world, call.params) || world.mirror.follow(call.action);
+    return world.ec2Lock.run(() => chain(call).finally(follow));
   }
 
   #chain(call: Call): Next {

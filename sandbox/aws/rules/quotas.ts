@@ -4,27 +4,34 @@
  */
 import { AwsError } from '../call.ts';
 import type { Rule } from '../call.ts';
-import type { Quotas } from '../profiles.ts';
+import { MANY, type Quotas } from '../profiles.ts';
 import type { World } from '../world.ts';
 import { itemsOf } from '../xml.ts';
 
 interface Counted {
   readonly quota: keyof Quotas;
-  /** What there is, and where the answer lists it. */
-  readonly describe: string;
-  readonly set: string;
+  readonly there: (world: World, params: URLSearchParams) => Promise<readonly unknown[]>;
   readonly code: string;
   readonly things: string;
 }
 
 const COUNTED: Readonly<Record<string, Counted>> = {
   CreateVpc: {
-    ...{ quota: 'vpcs', describe: 'DescribeVpcs', set: 'vpcSet' },
-    ...{ code: 'VpcLimitExceeded', things: 'VPCs' },
+    ...{ quota: 'vpcs', code: 'VpcLimitExceeded', things: 'VPCs' },
+    there: async ({ read }) => itemsOf(await read('DescribeVpcs'), 'vpcSet'),
   },
   AllocateAddress: {
-    ...{ quota: 'addresses', describe: 'DescribeAddresses', set: 'addressesSet' },
-    ...{ code: 'AddressLimitExceeded', things: 'addresses' },
+    ...{ quota: 'addresses', code: 'AddressLimitExceeded', things: 'addresses' },
+    there: async ({ read }) => itemsOf(await read('DescribeAddresses'), 'addressesSet'),
+  },
+  CreateRoute: {
+    ...{ quota: 'routes', code: 'RouteLimitExceeded', things: 'routes' },
+    there: async ({ read }, params) => {
+      const found = await read('DescribeRouteTables', { 'RouteTableId.1': params.get('RouteTableId') ?? '' });
+      return itemsOf(itemsOf(found, 'routeTableSet')[0], 'routeSet').filter(
+        (one) => one['gatewayId'] !== 'local',
+      );
+    },
   },
 };
 
@@ -33,10 +40,9 @@ export function quotas(world: World): Rule {
     name: 'quotas',
     actions: Object.keys(COUNTED).map((action) => `ec2:${action}`),
     async apply(call, next) {
-      const { quota, describe, set, code, things } = COUNTED[call.action]!;
-      if (world.quotas[quota] === Infinity) return next(call);
-      const there = itemsOf(await world.read(describe), set).length;
-      if (there < world.quotas[quota]) return next(call);
+      const { quota, there, code, things } = COUNTED[call.action]!;
+      if (world.quotas[quota] >= MANY) return next(call);
+      if ((await there(world, call.params)).length < world.quotas[quota]) return next(call);
       throw new AwsError(code, `The maximum number of ${things} has been reached.`);
     },
   };

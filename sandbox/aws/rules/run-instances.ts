@@ -90,6 +90,7 @@ async function launchOne(world: World, original: Call, next: Next, image: Stored
     await world.machines.volumes.attach(id, { id: disk, gib: 1, isEphemeral: true });
   world.instances.launch({
     ...{ id, imageId: image.id, layers: image.layers, encrypted, vCpus, interfaceId, diskIds },
+    isHollow: params.get('InstanceType') === world.instances.hollowType,
     tenancy: params.get('Placement.Tenancy') ?? 'default',
     rootDeviceName: image.rootDeviceName,
     ownInterfaceIds: nicGiven || kept ? [] : [interfaceId],

@@ -4,16 +4,15 @@
  */
 import { AwsError } from '../call.ts';
 import type { Rule } from '../call.ts';
-import type { Quotas } from '../profiles.ts';
+import { MANY, type Quotas } from '../profiles.ts';
 import type { World } from '../world.ts';
 
 const CODES: Readonly<Record<string, keyof Quotas>> = {
   'L-1216C47A': 'vCpus',
   'L-0263D0A3': 'addresses',
   'L-F678F1CE': 'vpcs',
+  'L-93826ACB': 'routes',
 };
-/** Where the sandbox sets no limit. */
-const MANY = 10_000;
 
 export function serviceQuotas({ quotas }: World): Rule {
   return {

@@ -3,6 +3,7 @@ import type { FaultInput, Faults } from '../../../sandbox/aws/faults.ts';
 import type { InventoryItem } from '../../../sandbox/aws/inventory.ts';
 import type { Quotas } from '../../../sandbox/aws/profiles.ts';
 import type { SandboxState } from '../../../sandbox/state.ts';
+import type { HollowInstance } from '../../../sandbox/aws/hollow.ts';
 
 /** The front's own door: what exists, what was called, and what shall go wrong. */
 export class Front {
@@ -52,6 +53,19 @@ export class Front {
 
   async removeHosts(): Promise<void> {
     await this.#send('DELETE', 'hosts');
+  }
+
+  /** Instances of this type are hollow from now on. */
+  async hollow(instanceType: string | undefined): Promise<void> {
+    await this.#send('POST', 'hollow', { instanceType });
+  }
+
+  async runningHollow(): Promise<readonly string[]> {
+    return (await this.#get('hollow')) as readonly string[];
+  }
+
+  async hollowInstance(id: string): Promise<HollowInstance> {
+    return (await this.#get(`hollow/instance?id=${id}`)) as HollowInstance;
   }
 
   async #get(path: string): Promise<unknown> {
