@@ -14,18 +14,31 @@ export interface Needs {
   readonly addresses: number;
   /** Of machines that run at the same time. */
   readonly instanceTypes: readonly string[];
+  /** Workers of one zone: each has a route in every table. */
+  readonly workers?: { readonly there: number; readonly more: number };
 }
 
 /** What a zone takes at least; a plan says it exactly. */
 export const LEAST: Needs = { vpcs: 1, addresses: 1, instanceTypes: [] };
 
-export const needsOf = (steps: readonly PlannedStep[]): Needs => ({
+const workersIn = (parts: readonly Pick<PlannedStep, 'kind'>[]): number =>
+  parts.filter(({ kind }) => kind === 'node-admission').length;
+
+/** @param made what their zone has already */
+export const needsOf = (
+  steps: readonly PlannedStep[],
+  made: readonly Pick<PlannedStep, 'kind'>[] = [],
+): Needs => ({
+  workers: { there: workersIn(made), more: workersIn(steps) },
   vpcs: steps.filter(({ kind }) => kind === 'vpc').length,
   addresses: steps.filter(({ kind }) => kind === 'elastic-ip').length,
   instanceTypes: steps.flatMap(({ kind, plan }) =>
     kind === 'instance' ? [String((plan as { readonly instanceType?: unknown }).instanceType)] : [],
   ),
 });
+
+/** Of a table, beside those of workers: to the world, and to S3. */
+const OTHER_ROUTES = 2;
 
 /** Counted in vCPUs together; others have quotas of their own. */
 const STANDARD = /^[acdhimrtz]\d/;
@@ -35,6 +48,7 @@ const QUOTAS = {
   vpcs: { ServiceCode: 'vpc', QuotaCode: 'L-F678F1CE', what: 'VPCs' },
   addresses: { ServiceCode: 'ec2', QuotaCode: 'L-0263D0A3', what: 'Elastic IP addresses' },
   vCpus: { ServiceCode: 'ec2', QuotaCode: 'L-1216C47A', what: 'vCPUs of standard on-demand instances' },
+  routes: { ServiceCode: 'vpc', QuotaCode: 'L-93826ACB', what: 'routes in a route table' },
 } as const satisfies Record<string, QuotaName & { readonly what: string }>;
 
 /** What an account has of something and may have. */
@@ -71,8 +85,9 @@ async function quotaUses(aws: Aws, place: Place, needs: Needs): Promise<QuotaUse
     vpcs: { used: ofVpcs, needed: needs.vpcs },
     addresses: { used: Addresses.length, needed: needs.addresses },
     vCpus,
+    routes: { used: OTHER_ROUTES + (needs.workers?.there ?? 0), needed: needs.workers?.more ?? 0 },
   };
-  const names = ['vpcs', 'addresses', 'vCpus'] as const;
+  const names = ['vpcs', 'addresses', 'vCpus', 'routes'] as const;
   const uses = names
     .filter((name) => counted[name].needed > 0)
     .map(async (name): Promise<QuotaUse> => {

@@ -7,6 +7,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findZoneImage } from '../images/source-image.ts';
 import { placeMachines } from '../offers.ts';
 import { readPrices } from '../prices.ts';
+import { mustHaveQuota, needsOf } from '../quotas.ts';
 import { table } from '../terminal/output.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
@@ -35,7 +36,10 @@ export async function prepareNodeJoins(
   const prices = await readPrices(sources.context.prices);
   const manifest = await findZone(zone, sources.context);
   const plans = plansOf(manifest, request, wish.count ?? 1);
-  await withAws(sources.context, (aws) => mustBeOffered(aws, manifest, plans));
+  await withAws(sources.context, async (aws) => {
+    await mustBeOffered(aws, manifest, plans);
+    await mustHaveRoom(aws, sources, manifest, plans);
+  });
   return plans.map((plan) => {
     const costs = monthlyCosts(plan.steps, manifest.region, prices);
     return requestOf(plan, costs, request, sources.context.store.bucket);
@@ -56,7 +60,26 @@ export async function mustBeOffered(
   await placeMachines(aws, `zone "${zone}"`, image.architecture, machines);
 }
 
-/** The same for one machine. */
+/** @throws {InvalidInput} where the account may not have these machines beside those that it has */
+export async function mustHaveRoom(
+  aws: AwsClients,
+  { context }: Sources,
+  { zone, made }: ZoneManifest,
+  plans: readonly JoinPlan[],
+): Promise<void> {
+  if (plans.length > 0)
+    await mustHaveQuota(
+      aws,
+      context,
+      `zone "${zone}"`,
+      needsOf(
+        plans.flatMap(({ steps }) => steps),
+        made,
+      ),
+    );
+}
+
+/** The join of one machine. */
 export async function prepareNodeJoin(
   sources: Sources,
   zone: string,

@@ -6,7 +6,7 @@ import { readPrices } from '../prices.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { lookAtNode } from '../zones/look.ts';
 import { findMachine, machineStates } from '../zones/machines.ts';
-import { joinedText, joinText, mustBeOffered } from './node-join.ts';
+import { joinedText, joinText, mustBeOffered, mustHaveRoom } from './node-join.ts';
 import { removalText, removedText, type RemoveWish } from './node-remove.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
@@ -30,6 +30,8 @@ export async function prepareNodeReplace(
   const { join, remove, inSlot, hash } = plan;
   const state = await withAws(context, async (aws) => {
     await mustBeOffered(aws, manifest, [join]);
+    // Only the successor of a worker is sure to come before that goes.
+    if (remove.role === 'worker') await mustHaveRoom(aws, sources, manifest, [join]);
     return (await machineStates(aws, [found]))[0]?.state ?? 'unknown';
   });
   const load = remove.node === undefined ? undefined : await lookAtNode(await sources.temporal(), remove);

@@ -1,6 +1,7 @@
 import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { isSame } from '../../domain/same.ts';
+import type { JoinPlan } from '../../domain/zone/join.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { zoneName } from '../../domain/zone/spec.ts';
 import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/update.ts';
@@ -9,7 +10,7 @@ import { activeZone } from '../zones/find-zone.ts';
 import { imageOf, refuseOtherPlace, UNBAKED } from '../zones/prepare.ts';
 import { readZoneSpec } from '../zones/read-spec.ts';
 import { bakeRequest } from './bake-ami.ts';
-import { mustBeOffered } from './node-join.ts';
+import { mustBeOffered, mustHaveRoom } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 import type { PriceList } from '../../domain/prices.ts';
@@ -52,8 +53,16 @@ export async function prepareUpdateZone(
       { ...manifest, imageId },
       update.moves.flatMap(({ join = [] }) => join),
     );
+    await mustHaveRoom(aws, sources, manifest, addedBy(update));
     return request(imageId, update);
   });
+}
+
+/** Machines more that the zone has in the end; where there are none, the first worker that comes before its predecessor goes. */
+function addedBy({ moves }: UpdatePlan): JoinPlan[] {
+  const more = moves.flatMap(({ join, remove }) => (join && !remove ? [join] : []));
+  const surge = moves.flatMap(({ join }) => (join?.machine.role === 'worker' ? [join] : [])).slice(0, 1);
+  return (more.length > 0 ? more : surge).slice(moves.filter(({ join }) => !join).length);
 }
 
 function requestOf(
