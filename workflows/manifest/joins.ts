@@ -6,7 +6,7 @@ import type { JoinPlan } from '../../domain/zone/join.ts';
 import { instanceStep } from '../../domain/zone/machine-steps.ts';
 import type { Wave } from '../../domain/zone/waves.ts';
 import type { Operation } from '../frame/operation.ts';
-import { applyPlan } from '../frame/steps.ts';
+import { applyPlan, type Ledger } from '../frame/steps.ts';
 import { zoneParts } from './manifest.ts';
 
 /** Events that a run may have before it begins a wave. */
@@ -25,15 +25,28 @@ export async function joinWave(
   refs: Refs,
 ): Promise<void> {
   await zoneAnswers(operation, place.zone);
+  await joinBy(operation, place, { steps, refs }, (made) =>
+    operation.together(...machines.map((machine) => () => podAnswers(operation, { machine, hash }, made))),
+  );
+  operation.keep(`${machines.map(({ name }) => name).join(', ')} have joined`);
+}
+
+/** The course of every join: all steps but admissions, then the gate, and only then do nodes take work. */
+export async function joinBy<T>(
+  operation: Operation,
+  place: { readonly zone: string; readonly bucket: string },
+  { steps, refs }: Pick<Wave, 'steps'> & { readonly refs: Refs },
+  gate: (made: Refs, ledger: Ledger) => Promise<T>,
+): Promise<T> {
   const ledger = zoneParts(operation, place, steps);
   await ledger.hold();
-  const before = steps.filter(({ kind }) => kind !== 'node-admission');
-  const made = await applyPlan(operation, before, { ledger, refs });
-  await operation.together(
-    ...machines.map((machine) => () => podAnswers(operation, { machine, hash }, made)),
+  const { last = [], first = [] } = Object.groupBy(steps, ({ kind }) =>
+    kind === 'node-admission' ? 'last' : 'first',
   );
-  await applyPlan(operation, steps, { ledger, refs: made });
-  operation.keep(`${machines.map(({ name }) => name).join(', ')} have joined`);
+  const made = await applyPlan(operation, first, { ledger, refs });
+  const passed = await gate(made, ledger);
+  await applyPlan(operation, last, { ledger, refs: made });
+  return passed;
 }
 
 /** Before a machine is paid for: somebody must be there who can say that it has joined. */

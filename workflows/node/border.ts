@@ -37,7 +37,7 @@ export async function routerAnswers(
 }
 
 export async function leadTo(operation: Operation, manifest: Ledger, border: Border): Promise<void> {
-  await lead(operation, manifest, border, withBorder, `leading the zone's names to ${border.machine}`);
+  await lead(operation, manifest, border, 'to');
 }
 
 /** @param isAlive it still answers who remembers its address, so these are waited for */
@@ -48,7 +48,7 @@ export async function leadAway(
   isAlive: boolean,
 ): Promise<void> {
   const { machine } = border;
-  const names = await lead(operation, manifest, border, withoutBorder, `leading names away from ${machine}`);
+  const names = await lead(operation, manifest, border, 'away from');
   if (names === undefined || !isAlive) return;
   const ms = 1_000 * Math.max(...names.records.map(({ ttlSeconds }) => ttlSeconds));
   const what = `resolvers to forget the address of ${machine}`;
@@ -61,10 +61,11 @@ async function lead(
   operation: Operation,
   manifest: Ledger,
   border: Border,
-  change: typeof withBorder,
-  summary: string,
+  way: 'to' | 'away from',
 ): Promise<PlanOf<'dns-records'> | undefined> {
   const { machine, domain } = border;
+  const summary = `leading the zone's names ${way} ${machine}`;
+  const change = way === 'to' ? withBorder : withoutBorder;
   const steps = [
     PUBLIC_NAMES,
     balancerStep('border'),
@@ -77,7 +78,7 @@ async function lead(
   if (balancer !== undefined && typeof privateIp === 'string') {
     const balanced = amended(
       balancer,
-      withTarget(balancer.plan as PlanOf<'load-balancer'>, privateIp, change === withBorder),
+      withTarget(balancer.plan as PlanOf<'load-balancer'>, privateIp, way === 'to'),
     );
     if (balanced !== undefined) await amendPart(operation, manifest, balanced, summary);
   }

@@ -1,16 +1,14 @@
 import { operations } from '../../domain/operations.ts';
 import { mustRef } from '../../domain/plan.ts';
 import type { JoinPlan } from '../../domain/zone/join.ts';
-import { admissionStep, instanceStep } from '../../domain/zone/machine-steps.ts';
+import { instanceStep } from '../../domain/zone/machine-steps.ts';
 import { approve } from '../frame/approval.ts';
 import { leadTo, routerAnswers } from './border.ts';
 import { directorAnswers, etcdAdmits } from './director-joins.ts';
-import { zoneParts } from '../manifest/manifest.ts';
 import type { Operation } from '../frame/operation.ts';
 import { planned } from '../frame/plan.ts';
 import { runOperation } from '../frame/run-operation.ts';
-import { applyPlan } from '../frame/steps.ts';
-import { podAnswers, zoneAnswers } from '../manifest/joins.ts';
+import { joinBy, podAnswers, zoneAnswers } from '../manifest/joins.ts';
 
 export interface NodeJoinResult {
   readonly zone: string;
@@ -38,31 +36,22 @@ export async function joinMachine(
   const refs = new Map(Object.entries(plan.uses));
   await zoneAnswers(operation, place.zone);
   await etcdAdmits(operation, plan);
-  const manifest = zoneParts(operation, place, plan.steps);
-  await manifest.hold();
-  const last = admissionStep(plan.machine.name);
-  const made = await applyPlan(
-    operation,
-    plan.steps.filter(({ step }) => step !== last),
-    { ledger: manifest, refs },
-  );
-  const answered = await podAnswers(operation, plan, made);
-  if (plan.machine.role === 'director') await directorAnswers(operation, plan);
-  if (plan.machine.role === 'border') {
-    const border = { ...place, domain: plan.domain, machine: plan.machine.name };
-    await routerAnswers(operation, border, mustRef(made, instanceStep(border.machine)));
-    await operation.pastReturn(`${border.machine} takes requests`, () => leadTo(operation, manifest, border));
-  }
-  await applyPlan(
-    operation,
-    plan.steps.filter(({ step }) => step === last),
-    { ledger: manifest, refs: made },
-  );
-  return {
-    zone: place.zone,
-    machine: plan.machine.name,
-    instanceId: mustRef(made, instanceStep(plan.machine.name)),
-    privateIp: plan.machine.privateIp,
-    ...(answered === undefined ? {} : { answered }),
-  };
+  const { name: machine, role, privateIp } = plan.machine;
+  return joinBy(operation, place, { steps: plan.steps, refs }, async (made, manifest) => {
+    const instanceId = mustRef(made, instanceStep(machine));
+    const answered = await podAnswers(operation, plan, made);
+    if (role === 'director') await directorAnswers(operation, plan);
+    if (role === 'border') {
+      const border = { ...place, domain: plan.domain, machine };
+      await routerAnswers(operation, border, instanceId);
+      await operation.pastReturn(`${machine} takes requests`, () => leadTo(operation, manifest, border));
+    }
+    return {
+      zone: place.zone,
+      machine,
+      instanceId,
+      privateIp,
+      ...(answered === undefined ? {} : { answered }),
+    };
+  });
 }
