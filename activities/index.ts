@@ -2,6 +2,7 @@ import type { Client } from '@temporalio/client';
 import { acting, looking } from './frame/act.ts';
 import { activitiesOf } from './frame/activities-of.ts';
 import { authorityEffect } from './effects/authority.ts';
+import type { catchUpActs } from './acts/catch-up.ts';
 import { cutOffActs } from './acts/cut-off.ts';
 import { createActs } from './acts/index.ts';
 import { revivalActs } from './acts/revival.ts';
@@ -124,5 +125,6 @@ export const createPkiActivities = (clients: Clients, settings: EffectSettings &
 export type Looks = ReturnType<typeof createLooks> & ReturnType<typeof createZoneLooks>;
 export type Acts = ReturnType<typeof createActs> &
   ReturnType<typeof createZoneActs> &
+  ReturnType<typeof catchUpActs> &
   ReturnType<typeof cutOffActs> &
   ReturnType<typeof revivalActs>;

@@ -17,6 +17,7 @@ import { nodeWithdrawalEffect } from './effects/node-withdrawal.ts';
 import { nodeEffect } from './effects/node.ts';
 import type { ZONE_KINDS } from '../domain/resources/index.ts';
 import { createServiceEffects } from './service-effects.ts';
+import { catchUpActs } from './acts/catch-up.ts';
 
 /** Kinds that only a machine of the zone can make. Apart from the others: their libraries take 40 MB of a worker. */
 export type ZoneEffects = Pick<Effects, (typeof ZONE_KINDS)[number]>;
@@ -44,8 +45,11 @@ export const createZoneEffects = (
 export const createZoneActivities = (
   access: ZoneAccess,
   settings: EffectSettings & { readonly permits: Permits },
-) => ({
-  ...activitiesOf(createZoneEffects(access, settings), settings),
-  ...acting(createZoneActs(access), settings.permits),
-  ...looking(createZoneLooks(access)),
-});
+) => {
+  const effects = createZoneEffects(access, settings);
+  return {
+    ...activitiesOf(effects, settings),
+    ...acting({ ...createZoneActs(access), ...catchUpActs(effects, settings) }, settings.permits),
+    ...looking(createZoneLooks(access)),
+  };
+};

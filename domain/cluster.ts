@@ -58,3 +58,17 @@ export function carriedBy(pods: readonly PodView[]): Pick<NodeState, 'pods' | 'i
     instances: instances.toSorted((a, b) => byName.compare(a.instance, b.instance)),
   };
 }
+
+/** Who looks again and again asks only for what is ill: all of a large zone would fill a history. */
+export interface Wanted {
+  readonly onlyIll?: boolean;
+}
+
+const MOST_ILL = 10;
+
+/** The first nodes of which `clusterProblems` has something to say. */
+export const illNodes = (nodes: readonly NodeState[]): NodeState[] =>
+  nodes
+    .map((one) => ({ ...one, instances: one.instances.filter(({ ready }) => !ready).slice(0, MOST_ILL) }))
+    .filter(({ unready, instances }) => unready !== undefined || instances.length > 0)
+    .slice(0, MOST_ILL);

@@ -10,6 +10,7 @@ import { putOnce } from '../cloud/put-once.ts';
 import { abortUploads } from '../cloud/upload.ts';
 import { removeBackup } from '../effects/etcd-backup.ts';
 import { asActivity } from '../frame/failures.ts';
+import { temporalNow } from '../frame/clock.ts';
 
 interface BackupFolder {
   readonly bucket: string;
@@ -55,7 +56,7 @@ export const backupsActs = ({ s3 }: Pick<Clients, 's3'>) => ({
     const store = storeOf(s3, bucket, signal);
     let going: readonly Backup[] = [];
     await changeRetention(store, zone, async (record) => {
-      const backups = await readBackups(store, zone, Date.now());
+      const backups = await readBackups(store, zone, temporalNow());
       const { remove } = planRetention(backups, record);
       going = backups.filter(({ backup }) => remove.includes(backup)).toReversed();
       if (remove.length === 0) return record;

@@ -13,12 +13,12 @@ export const instanceActs = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
     },
   ),
 
-  /** Boots a machine again. A repeat boots it once more, which nobody may mind who asks for it. */
-  'instance.reboot': asActivity(
-    'reboot instance',
-    async ({ instanceId }: { readonly instanceId: string }) => {
+  /** Boots machines again. A repeat boots them once more, which nobody may mind who asks for it. */
+  'instances.reboot': asActivity(
+    'reboot instances',
+    async ({ instanceIds }: { readonly instanceIds: readonly string[] }) => {
       const abortSignal = Context.current().cancellationSignal;
-      await ec2.send(new RebootInstancesCommand({ InstanceIds: [instanceId] }), { abortSignal });
+      await ec2.send(new RebootInstancesCommand({ InstanceIds: [...instanceIds] }), { abortSignal });
     },
   ),
 });

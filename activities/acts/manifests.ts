@@ -96,7 +96,7 @@ export const manifestActs = ({ s3 }: Pick<Clients, 's3'>) => {
       'write the manifest',
       (input: ManifestChange & { readonly steps: readonly string[]; readonly state?: ZoneState }) =>
         change(input, (manifest) => {
-          const less = input.steps.reduce((all, step) => withoutMade(all, step, input.at), manifest);
+          const less = withoutMade(manifest, input.steps, input.at);
           return input.state === undefined ? less : withState(less, input.state, input.at);
         }),
     ),

@@ -9,6 +9,7 @@ import { podsOn, podView } from '../cloud/pods.ts';
 import { asActivity } from '../frame/failures.ts';
 import { moveOn, type Leave } from '../nodes/leaving.ts';
 import type { ServicesAccess } from '../services/access.ts';
+import { ageMs } from '../frame/clock.ts';
 
 export interface Drain extends NodePlan, Leave {
   /** The very Node object that was looked at first. */
@@ -35,7 +36,7 @@ const DELAY_MS = 1_000;
  * of the wait says it.
  */
 const NEWS_MS = 20_000;
-const isDue = (): boolean => Date.now() - Context.current().info.scheduledTimestampMs >= NEWS_MS;
+const isDue = (): boolean => ageMs() >= NEWS_MS;
 
 export const nodeActs = (access: ServicesAccess) => ({
   /**

@@ -13,6 +13,7 @@ import {
 } from '../cloud/record-sets.ts';
 import { differences, given, lacking } from '../cloud/tags.ts';
 import type { Effect } from '../frame/effect-types.ts';
+import { surveyed } from '../frame/effect-context.ts';
 
 type Plan = PlanOf<'dns-records'>;
 type Ref = RefOf<'dns-records'>;
@@ -33,8 +34,9 @@ export function dnsRecordsEffect({ route53 }: Pick<Clients, 'route53'>): Effect<
     return { id: refId(plan), ...(changeId === undefined ? {} : { changeId }) };
   };
   return {
-    async describe(plan, { signal }) {
-      const sets = (await orAbsent(recordSetsOf(route53, plan.hostedZoneId, signal))) ?? [];
+    async describe(plan, context) {
+      const read = () => orAbsent(recordSetsOf(route53, plan.hostedZoneId, context.signal));
+      const sets = (await surveyed(context, plan.hostedZoneId, read)) ?? [];
       const there = planned(plan, sets);
       if (there.length === 0) return [];
       const mismatch = there.flatMap(({ set, wanted }) =>

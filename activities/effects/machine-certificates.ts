@@ -3,14 +3,8 @@ import { parse } from '../../domain/parse.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { mayChange } from '../cloud/leave.ts';
-import {
-  attemptOfObject,
-  deleteVersion,
-  ownsObject,
-  putObject,
-  readObject,
-  versionsBelow,
-} from '../cloud/objects.ts';
+import { attemptOfObject, ownsObject, putObject, readObject, versionsBelow } from '../cloud/objects.ts';
+import { deleteVersions } from '../cloud/object-removal.ts';
 import { objectsInScope } from '../cloud/owned-objects.ts';
 import { differences, leftoverOf } from '../cloud/tags.ts';
 import type { Effect, EffectSettings } from '../frame/effect-types.ts';
@@ -68,11 +62,17 @@ export const machineCertificatesEffect = (
     const from = plan?.bucket ?? bucket;
     const folder = ref.id.slice(0, ref.id.lastIndexOf('/') + 1);
     const versions = await versionsBelow(clients.s3, from, folder, signal);
-    for (const { key, versionId } of versions) {
-      const isAnswer = key === ref.id || key.startsWith(`${folder}secrets/`);
-      if (!isAnswer && !key.startsWith(`${folder}csr/`)) continue;
-      await deleteVersion(clients.s3, { bucket: from, key }, versionId, signal);
-    }
+    const below = ['secrets/', 'csr/'].flatMap((name) =>
+      versions.filter(({ key }) => key.startsWith(folder + name)),
+    );
+    await deleteVersions(clients.s3, from, below, signal);
+    // Last: a repeat finds the others by it.
+    await deleteVersions(
+      clients.s3,
+      from,
+      versions.filter(({ key }) => key === ref.id),
+      signal,
+    );
   },
 
   async leftovers(scope, { signal }) {

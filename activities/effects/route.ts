@@ -9,14 +9,17 @@ import { orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { differences } from '../cloud/tags.ts';
 import type { Effect } from '../frame/effect-types.ts';
+import { surveyed } from '../frame/effect-context.ts';
 
 type Plan = PlanOf<'route'>;
 
 /** A table has one route for a destination: table and destination are its natural name. */
 export const routeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'route'>> => ({
-  async describe(plan, { signal }) {
+  async describe(plan, context) {
     const command = new DescribeRouteTablesCommand({ RouteTableIds: [plan.routeTableId] });
-    const answer = await orAbsent(ec2.send(command, { abortSignal: signal }));
+    const answer = await surveyed(context, plan.routeTableId, () =>
+      orAbsent(ec2.send(command, { abortSignal: context.signal })),
+    );
     const routes = answer?.RouteTables?.[0]?.Routes ?? [];
     const route = routes.find(({ DestinationCidrBlock }) => DestinationCidrBlock === plan.destination);
     if (!route) return [];

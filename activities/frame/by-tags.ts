@@ -1,4 +1,5 @@
 import type { Filter, Tag } from '@aws-sdk/client-ec2';
+import { ownsByTags } from '../../domain/resources/resource.ts';
 import {
   foundByTags,
   lacking,
@@ -8,7 +9,8 @@ import {
   tagsOf,
   type Compared,
 } from '../cloud/tags.ts';
-import type { Effect } from './effect-types.ts';
+import type { Effect, EffectContext } from './effect-types.ts';
+import { surveyed } from './effect-context.ts';
 
 interface Tagged {
   readonly Tags?: Tag[] | undefined;
@@ -31,9 +33,12 @@ interface Look<Thing, Plan, Ref> {
 export const byTags = <Thing extends Tagged, Plan, Ref extends { readonly id: string }>(
   look: Look<Thing, Plan, Ref>,
 ): Pick<Effect<Plan, Ref>, 'describe' | 'leftovers'> => ({
-  async describe(plan, { owner, signal }) {
-    const filters = [ownerFilters(owner), ...(look.name ? [look.name(plan)] : [])];
-    const lists = await Promise.all(filters.map((each) => look.list(each, signal)));
+  async describe(plan, context) {
+    const { owner, signal } = context;
+    const lists = await Promise.all([
+      ofOwner(look, context),
+      look.name ? look.list(look.name(plan), signal) : [],
+    ]);
     const things = new Map(lists.flat().map((thing) => [look.refOf(thing).id, thing]));
     return [...things.values()].map((thing) => ({
       ...foundByTags(owner, thing.Tags, look.refOf(thing), look.compare(thing, plan)),
@@ -47,3 +52,18 @@ export const byTags = <Thing extends Tagged, Plan, Ref extends { readonly id: st
     return things.map((thing) => leftoverOf(look.refOf(thing), tagsOf(thing.Tags)));
   },
 });
+
+/** In a survey all of the zone are asked for at once. */
+async function ofOwner<Thing extends Tagged>(
+  look: Pick<Look<Thing, never, unknown>, 'list'>,
+  context: EffectContext,
+) {
+  const { owner, signal, survey } = context;
+  const { zone, environment } = owner;
+  if (survey === undefined || zone === undefined) return look.list(ownerFilters(owner), signal);
+  const all = await surveyed(context, look, async () => {
+    const things = await look.list(scopeFilters({ zone, environment }), signal);
+    return things.map((thing) => ({ thing, tags: tagsOf(thing.Tags) }));
+  });
+  return all.filter(({ tags }) => ownsByTags(owner, tags)).map(({ thing }) => thing);
+}

@@ -14,6 +14,7 @@ import {
   type EffectSettings,
 } from './effect-types.ts';
 import { beat } from './heartbeat.ts';
+import { ageMs, temporalNow } from './clock.ts';
 
 export async function createOnce<K extends Kind>(
   kind: K,
@@ -59,8 +60,7 @@ async function agreed<T>(
 const isSeenSoon =
   (kind: Kind, { consistencyWindowMs }: EffectSettings) =>
   (error: unknown): boolean =>
-    (resources[kind].identity === 'name' && isAlreadyThere(error)) ||
-    Date.now() - Context.current().info.scheduledTimestampMs < consistencyWindowMs;
+    (resources[kind].identity === 'name' && isAlreadyThere(error)) || ageMs() < consistencyWindowMs;
 
 async function whatIsThere<T>(kind: Kind, settings: EffectSettings, look: () => Promise<T | undefined>) {
   try {
@@ -77,7 +77,7 @@ async function lateArrival<T>(kind: Kind, settings: EffectSettings, look: () => 
   if (resources[kind].identity !== 'tags' || !mayHaveBeenIssued()) return undefined;
   const { currentAttemptScheduledTimestampMs } = Context.current().info;
   return untilClosed(
-    currentAttemptScheduledTimestampMs + settings.consistencyWindowMs - Date.now(),
+    currentAttemptScheduledTimestampMs + settings.consistencyWindowMs - temporalNow(),
     settings,
     look,
   );

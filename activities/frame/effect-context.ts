@@ -15,3 +15,10 @@ export function contextOf(kind: Kind, owner: Owner): EffectContext {
   const attempt = resources[kind].identity === 'token' ? 1 : info.attempt;
   return { owner, token: stepToken(owner), tags: ownerTags(owner, attempt), signal: cancellationSignal };
 }
+
+/** Reads what tells of many parts: once in a survey, and else each time. */
+export function surveyed<T>({ survey }: EffectContext, key: unknown, read: () => Promise<T>): Promise<T> {
+  const answer = (survey?.get(key) as Promise<T> | undefined) ?? read();
+  survey?.set(key, answer);
+  return answer;
+}

@@ -12,6 +12,8 @@ export interface EffectContext {
   readonly tags: Readonly<Record<string, string>>;
   /** Aborted when the activity is cancelled or its worker shuts down. */
   readonly signal: AbortSignal;
+  /** Where many parts are described and nothing is changed: what was read for one of them, by whom or what it is of. */
+  readonly survey?: Map<unknown, Promise<unknown>>;
 }
 
 /** All that a call which is no create needs to know. */

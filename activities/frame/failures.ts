@@ -6,6 +6,7 @@ import { fromCloudError } from '../cloud/cloud-errors.ts';
 import { fromKubernetesError } from '../cloud/kubernetes-errors.ts';
 import { refusal } from '../cloud/leave.ts';
 import { beating } from './heartbeat.ts';
+import { ageMs, attemptBegins } from './clock.ts';
 
 /**
  * Makes a function an activity: it beats while it runs, and what it throws becomes a failure whose `type` the workflow can branch on, with the
@@ -18,6 +19,7 @@ export function asActivity<A extends unknown[], R>(
 ): (...args: A) => Promise<R> {
   return async (...args) => {
     try {
+      attemptBegins();
       const result = await beating(() => run(...args), beatMs);
       if (refusal() !== undefined) throw refusal();
       return result;
@@ -29,9 +31,6 @@ export function asActivity<A extends unknown[], R>(
 
 /** Of an attempt that others follow Temporal keeps 4 KB, stack and cause included, and says nothing at all of a longer one. */
 const MOST_WHILE_TRIED = 1_500;
-
-/** How long it has been tried, all attempts together. */
-const ageMs = (): number => Date.now() - Context.current().info.scheduledTimestampMs;
 
 /** Cancellation and what Temporal itself throws pass unchanged. */
 function toFailure(action: string, error: unknown): unknown {

@@ -1,4 +1,3 @@
-import { Context } from '@temporalio/activity';
 import type { Etcd3 } from 'etcd3';
 import { readPublicCertificates } from '../../domain/discovery/https.ts';
 import {
@@ -20,7 +19,8 @@ import { NotYet } from '../../domain/errors.ts';
 import { readPrefix, withDiscovery } from '../cloud/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd.ts';
 import { asActivity } from '../frame/failures.ts';
-import type { NoInput } from './account.ts';
+import { ageMs } from '../frame/clock.ts';
+import type { Wanted } from '../../domain/cluster.ts';
 
 const DELAY_MS = 500;
 
@@ -40,14 +40,16 @@ export const discoveryLooks = (access: EtcdAccess) => ({
    */
   'discovery.loaded': asActivity('check routers', async (check: LoadedCheck) => {
     const routers = await withDiscovery(access, routersOf);
-    const { scheduledTimestampMs } = Context.current().info;
-    const found = behind(routers, { ...check, waitedMs: Date.now() - scheduledTimestampMs });
+    const found = behind(routers, { ...check, waitedMs: ageMs() });
     if (found.waiting.length > 0) throw notLoaded(check, found);
     return { routers: Object.keys(routers), silent: found.silent };
   }),
 
-  /** All that routers are told, and how far they are. */
-  'discovery.look': asActivity('look at discovery', async (_input: NoInput) => withDiscovery(access, state)),
+  /** All that routers are told, and how far they are; without the former where only what is ill is asked for. */
+  'discovery.look': asActivity('look at discovery', async ({ onlyIll }: Wanted) => {
+    const all = await withDiscovery(access, state);
+    return onlyIll ? { ...all, services: {} } : all;
+  }),
 });
 
 async function state(client: Etcd3): Promise<DiscoveryState> {

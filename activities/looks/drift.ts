@@ -8,7 +8,7 @@ import { manifestKey, mustBeActive, type ManifestEntry } from '../../domain/zone
 import type { Clients } from '../cloud/clients.ts';
 import { mustReadManifest } from '../cloud/manifests.ts';
 import { contextOf } from '../frame/effect-context.ts';
-import { idOf, type Effects } from '../frame/effect-types.ts';
+import { idOf, type EffectContext, type Effects } from '../frame/effect-types.ts';
 import { asActivity } from '../frame/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import type { AnyEffect } from './sweep.ts';
@@ -20,8 +20,8 @@ export interface DriftPage {
   readonly next?: number;
 }
 
-/** So that a page fits into a payload where all of it differs. */
-const MOST = { parts: 30, lines: 4, characters: 160, atOnce: 10 };
+/** A page ends so that it fits into a payload, and into the time of a look. */
+const MOST = { differences: 20, lines: 4, characters: 160, atOnce: 10, ms: 20_000 };
 /** Keys are read by other workers, and what is inside a zone is for `zone health` to say. */
 const UNSEEN: readonly Kind[] = [...PKI_KINDS, ...ZONE_KINDS];
 
@@ -38,24 +38,35 @@ export const driftLooks = (
       const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
       mustBeActive(manifest);
       const all = manifest.made.filter(({ kind }) => !UNSEEN.includes(kind));
-      const next = from + MOST.parts;
-      const parts = all.slice(from, next);
+      const [survey, end] = [new Map(), performance.now() + MOST.ms];
       const differences: Difference[] = [];
-      for (const some of batchesOf(parts, MOST.atOnce)) {
-        const found = some.map((part) => differenceOf(effects[part.kind] as AnyEffect, part));
+      let next = from;
+      for (const some of batchesOf(all.slice(from), MOST.atOnce)) {
+        const found = some.map((part) =>
+          differenceOf(effects[part.kind] as AnyEffect, part, {
+            ...contextOf(part.kind, part.owner),
+            survey,
+          }),
+        );
         differences.push(...(await Promise.all(found)).flat());
+        next += some.length;
+        if (differences.length >= MOST.differences || performance.now() > end) break;
       }
-      return { compared: parts.length, differences, ...(next < all.length ? { next } : {}) };
+      return { compared: next - from, differences, ...(next < all.length ? { next } : {}) };
     },
   ),
 });
 
-async function differenceOf(effect: AnyEffect, part: ManifestEntry): Promise<Difference[]> {
+async function differenceOf(
+  effect: AnyEffect,
+  part: ManifestEntry,
+  context: EffectContext,
+): Promise<Difference[]> {
   const { step, kind, owner, ref, former } = part;
   if (ref === undefined)
     return [{ change: 'missing', kind, step, how: [`begun by ${owner.operation}, and not finished`] }];
   const plan = parse(resources[kind].plan, part.plan, `the plan of step "${step}"`);
-  const all = (await effect.describe(plan, contextOf(kind, owner))).filter(({ leaving }) => leaving !== true);
+  const all = (await effect.describe(plan, context)).filter(({ leaving }) => leaving !== true);
   const found = all.find((one) => idOf(one.ref) === ref.id) ?? all[0];
   const named = { kind, step, id: cut(ref.id, 60) };
   if (found === undefined)

@@ -3,7 +3,7 @@ import { Context } from '@temporalio/activity';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { routingProblems } from '../../domain/discovery/routers.ts';
 import { reasonOf } from '../../domain/reasons/failure.ts';
-import { gistOf, layerOf, type ClusterHealth, type Director } from '../../domain/zone/health.ts';
+import { gistOf, layerOf, named, type ClusterHealth, type Director } from '../../domain/zone/health.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes.ts';
 import { instanceOf, unreadiness } from '../cloud/nodes.ts';
 import { asActivity } from '../frame/failures.ts';
@@ -75,8 +75,8 @@ async function healthOf(
       layerOf('routers', routing.found ? routingProblems(routing.found) : routing.problems),
     ],
     silent: {
-      Kubernetes: workers?.unheard ?? [],
-      border: [...mute, ...(workers?.mute ?? [])].map(({ instanceId }) => instanceId),
+      Kubernetes: named(workers?.unheard ?? []),
+      border: named([...mute, ...(workers?.mute ?? [])]).map(({ instanceId }) => instanceId),
       discovery: Object.keys(routers).filter((id) => routers[id] === null),
     },
   };

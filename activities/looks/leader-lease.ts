@@ -8,13 +8,13 @@ const RENEWED_MS = 2_500;
 
 const renewedAt = (lease: V1Lease | undefined): number => new Date(lease?.spec?.renewTime ?? 0).getTime();
 
-/** Whether a lease has a leader that is alive. Its time is that of another machine: where it looks old, a renewal is waited for. */
+/** Whether a lease has a leader that is alive. Its time is that of another machine: where it is far from ours, a renewal is waited for. */
 export async function isHeld(
   lease: V1Lease | undefined,
   again: () => Promise<V1Lease | undefined>,
 ): Promise<boolean> {
   if (renewedAt(lease) === 0) return false;
-  if (Date.now() - renewedAt(lease) < FRESH_MS) return true;
+  if (Math.abs(Date.now() - renewedAt(lease)) < FRESH_MS) return true;
   await sleep(RENEWED_MS);
   return renewedAt(await again()) > renewedAt(lease);
 }

@@ -16,6 +16,7 @@ import { readManifest } from '../cloud/manifests.ts';
 import type { EffectSettings } from '../frame/effect-types.ts';
 import { asActivity } from '../frame/failures.ts';
 import { isHost } from '../../domain/hosts.ts';
+import { named } from '../../domain/zone/health.ts';
 
 export interface MachinesWatched {
   readonly bucket: string;
@@ -62,13 +63,25 @@ export const machineLooks = (
       active: manifest.state === 'active',
       createdAt: manifest.createdAt,
       machines: machines.length,
-      off: seen.filter(({ state }) => !UP.includes(state)),
+      off: named(seen.filter(({ state }) => !UP.includes(state))),
       names: Object.fromEntries(machines.map(({ instanceId, machine }) => [instanceId, machine])),
       directors: directorsOf(manifest),
-      impaired: await impairedOf(ec2, running, abortSignal),
+      impaired: named((await impairedOf(ec2, running, abortSignal)).toSorted()),
     };
   };
   return {
+    /** Which of these instances do not run. Of a host nobody can say it. */
+    'instances.off': asActivity(
+      'look at instances',
+      async ({ instanceIds }: { readonly instanceIds: readonly string[] }) => {
+        const ids = instanceIds.filter((id) => !isHost(id));
+        const states = await statesOf(ec2, ids, Context.current().cancellationSignal);
+        const within = (...some: string[]) =>
+          ids.filter((id) => some.includes(states.get(id) ?? 'terminated'));
+        return { gone: within('terminated', 'shutting-down'), stopped: within('stopped', 'stopping') };
+      },
+    ),
+
     /** Returns when other machines of a zone are off or ill than is known, when one has come or gone, or when none needs to be watched any more. */
     'machines.watch': asActivity(
       'watch the machines',

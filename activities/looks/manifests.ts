@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { destroyHash, planDestroy, type DestroyStep } from '../../domain/zone/destroy.ts';
+import { destroyHash, nextToGo, type DestroyStep } from '../../domain/zone/destroy.ts';
 import {
   aboutZone,
   partsOf,
@@ -62,7 +62,7 @@ export const manifestLooks = ({ s3 }: Pick<Clients, 's3'>) => {
     'manifest.nextToGo': asActivity(
       'read the manifest',
       async ({ limit, ...name }: ObjectName & { readonly limit: number }): Promise<readonly DestroyStep[]> =>
-        (planDestroy((await mustRead(name)).manifest)[0] ?? []).slice(0, limit),
+        nextToGo((await mustRead(name)).manifest).slice(0, limit),
     ),
   };
 };

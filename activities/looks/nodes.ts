@@ -1,7 +1,7 @@
 import type { V1Node } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet } from '../../domain/errors.ts';
-import { carriedBy, type NodeState } from '../../domain/cluster.ts';
+import { carriedBy, illNodes, type NodeState, type Wanted } from '../../domain/cluster.ts';
 import { loadOf, type NodeLoad } from '../../domain/zone/drain.ts';
 import { mustGo, type PodView } from '../../domain/zone/pods.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes.ts';
@@ -9,6 +9,7 @@ import { instanceOf, labelsOn, readNodeOf, uidOf, unreadiness, type NodePlan } f
 import { budgetsOfZone, podsByNode, podsOn, podView } from '../cloud/pods.ts';
 import type { NoInput } from './account.ts';
 import { asActivity } from '../frame/failures.ts';
+import { temporalNow } from '../frame/clock.ts';
 
 export interface NodeSeen extends NodeLoad {
   /** Uid of the Node object; absent where Kubernetes knows no node of this instance. */
@@ -35,7 +36,7 @@ export const nodeLooks = (access: KubernetesAccess) => {
         ...(node === undefined ? {} : { uid: uidOf(node) }),
         ready: node !== undefined && unreadiness(node) === undefined,
         cordoned: node?.spec?.unschedulable === true,
-        ...loadOf(pods.map(podView), budgets, Date.now()),
+        ...loadOf(pods.map(podView), budgets, temporalNow()),
       };
     }),
 
@@ -50,16 +51,40 @@ export const nodeLooks = (access: KubernetesAccess) => {
     ),
 
     /** Every node, whether it is ready and what it carries. */
-    'nodes.look': asActivity('look at the nodes', async (_input: NoInput): Promise<readonly NodeState[]> => {
-      const [{ items }, pods] = await Promise.all([cluster().core.listNode(), podsByNode(cluster())]);
-      return items.map((node) => nodeState(node, pods));
-    }),
+    'nodes.look': asActivity(
+      'look at the nodes',
+      async ({ onlyIll }: Wanted): Promise<readonly NodeState[]> => {
+        const [{ items }, pods] = await Promise.all([cluster().core.listNode(), podsByNode(cluster())]);
+        const all = items.map((node) => nodeState(node, pods));
+        return onlyIll ? illNodes(all) : all;
+      },
+    ),
 
-    /** Names of all nodes that the API server knows. */
+    /** Instances of all nodes that the API server knows. */
     'nodes.list': asActivity('list nodes', async (_input: NoInput): Promise<readonly string[]> => {
       const { items } = await cluster().core.listNode();
-      return items.map(({ metadata }) => metadata?.name ?? '');
+      return items.flatMap((node) => instanceOf(node) ?? []);
     }),
+
+    /** Waits until each of these instances has a node that is ready. */
+    'nodes.ready': asActivity(
+      'check nodes',
+      async ({ instanceIds }: { readonly instanceIds: readonly string[] }) => {
+        const nodes = new Map(
+          (await cluster().core.listNode()).items.map((node) => [instanceOf(node), node]),
+        );
+        const late = instanceIds.flatMap((id) => {
+          const node = nodes.get(id);
+          const why = node ? unreadiness(node) : 'it has not registered';
+          return why === undefined ? [] : [`${id}: ${why}`];
+        });
+        if (late.length > 0)
+          throw new NotYet(
+            `waiting for ${late.length} of ${instanceIds.length} nodes: ${late.join('; ')}`,
+            DELAY_MS,
+          );
+      },
+    ),
 
     /** Waits until nothing that must go is left on a node whose machine is off. */
     'node.empty': asActivity('wait for the node', async (plan: NodePlan) => {

@@ -12,6 +12,7 @@ import type { Instances } from '../services/instances.ts';
 import { connectCluster, listPods } from '../services/sets.ts';
 import { keepLooking } from '../services/keep-looking.ts';
 import { whyPodIsDown } from '../cloud/pod-reasons.ts';
+import { temporalNow } from '../frame/clock.ts';
 
 const DELAY_MS = 1_000;
 /** Of what is said about one instance: there may be hundreds. */
@@ -65,7 +66,7 @@ export const serviceInstanceLooks = (access: ServicesAccess) => {
       }: Instances & { readonly until: string; readonly health: HealthCheck }) => {
         await keepLooking(access, async () => {
           await steady(access, instances, health, signalOf());
-          const leftMs = Date.parse(until) - Date.now();
+          const leftMs = Date.parse(until) - temporalNow();
           if (leftMs > 0)
             throw new NotYet(
               `watching ${instancesText(instances.service, instances)} until ${moment(until)}`,

@@ -116,7 +116,7 @@ export const serviceRoutingLooks = (access: ServicesAccess) => {
         routed: isRouted,
       }: {
         readonly services: readonly string[];
-        readonly routed?: true;
+        readonly routed?: boolean;
       }) => {
         await keepLooking(access, () =>
           Promise.all(services.map((service) => mustBeProjected(service, isRouted === true))),

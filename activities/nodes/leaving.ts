@@ -19,6 +19,7 @@ import {
 import type { ServicesAccess } from '../services/access.ts';
 import { draining } from '../services/draining.ts';
 import { readRouting, type Routing } from '../services/routing.ts';
+import { temporalNow } from '../frame/clock.ts';
 
 /** What became of a pod that was asked to go; nothing when it is gone. */
 export interface Left {
@@ -67,7 +68,7 @@ export async function moveOn(
 }
 
 function ending(view: PodView, endsBy: string): Left {
-  const blocked = overdue(view, Date.now());
+  const blocked = overdue(view, temporalNow());
   return blocked === undefined ? { until: endsUntil(endsBy) } : { blocked };
 }
 

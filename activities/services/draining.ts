@@ -1,5 +1,6 @@
 import { behind, undrained, type Routing } from './routing.ts';
 import { moment } from '../../domain/moment.ts';
+import { temporalNow } from '../frame/clock.ts';
 
 /** How far the way out is of instances that are announced no more. */
 export interface Draining {
@@ -36,7 +37,7 @@ export function draining(
   if (note === undefined) {
     const late = behind(routing);
     if (late.length > 0) return { because: `waiting for routers: ${late.join('; ')}`, open: [] };
-    const until = new Date(Date.now() + drainSeconds * 1_000).toISOString();
+    const until = new Date(Math.max(Date.now(), temporalNow()) + drainSeconds * 1_000).toISOString();
     return {
       because: `draining until ${moment(until)}`,
       note: `${routing.revision} ${until}`,
@@ -46,6 +47,6 @@ export function draining(
   }
   const [revision = '0', until = ''] = note.split(' ');
   const open = undrained(routing, Number(revision));
-  if (open.length === 0 || Date.now() >= Date.parse(until)) return { note, open };
+  if (open.length === 0 || temporalNow() >= Date.parse(until)) return { note, open };
   return { because: `draining until ${moment(until)}: ${open.join('; ')}`, note, open, until };
 }

@@ -1,4 +1,3 @@
-import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { numbersOf } from '../../domain/services/instances.ts';
 import { NAMESPACE } from '../../domain/services/objects.ts';
@@ -8,6 +7,7 @@ import { whyPodIsDown } from '../cloud/pod-reasons.ts';
 import { askInstance } from './ask-instance.ts';
 import { listPods, type Cluster, type Pod } from './sets.ts';
 import { whyNotUp } from '../../domain/reasons/pod.ts';
+import { ageMs } from '../frame/clock.ts';
 
 const DELAY_MS = 1_000;
 /** A container that ended this often will not run by itself. */
@@ -60,7 +60,7 @@ const whyDown = ({ core }: Cluster, { uid, status }: Pod): Promise<string> =>
   whyPodIsDown(core, { namespace: NAMESPACE, uid, status });
 
 async function mustBePossible(cluster: Cluster, service: string, pods: readonly Pod[]): Promise<void> {
-  const isLate = Date.now() - Context.current().info.scheduledTimestampMs > IMAGE_PATIENCE_MS;
+  const isLate = ageMs() > IMAGE_PATIENCE_MS;
   const unpullable = isLate ? pods.find(({ lacksImage }) => lacksImage) : undefined;
   const crashing = pods.find(({ restarts, isUp }) => restarts >= MAX_RESTARTS && !isUp);
   const hopeless = unpullable ?? crashing;

@@ -4,6 +4,7 @@ import { NotYet } from '../../domain/errors.ts';
 import type { Effect } from '../frame/effect-types.ts';
 import type { ServicesAccess } from './access.ts';
 import { listening } from './changes.ts';
+import { temporalNow } from '../frame/clock.ts';
 
 /** After this long an attempt fails with what it waits for, which people read there, and the next one goes on. */
 const ATTEMPT_MS = 5_000;
@@ -22,22 +23,22 @@ const LAST_MS = 900;
 export const keepLooking = <T>(access: ServicesAccess, look: (isLast: boolean) => Promise<T>): Promise<T> =>
   listening(access, async (changes) => {
     const { cancellationSignal: signal, info } = Context.current();
-    const end = Date.now() + (access.attemptMs ?? ATTEMPT_MS);
+    const end = temporalNow() + (access.attemptMs ?? ATTEMPT_MS);
     const last = info.scheduledTimestampMs + info.scheduleToCloseTimeoutMs - LAST_MS;
     for (let quiet = PAUSE_MS; ; quiet *= 2) {
       const { count } = changes;
-      const began = Date.now();
+      const began = temporalNow();
       const isLast = began >= Math.min(end, last);
       let longest: number;
       try {
         return await look(isLast);
       } catch (error) {
-        if (!(error instanceof NotYet) || Date.now() >= last + (isLast ? 0 : LAST_MS / 2)) throw error;
+        if (!(error instanceof NotYet) || temporalNow() >= last + (isLast ? 0 : LAST_MS / 2)) throw error;
         if (isLast) throw new NotYet(error.message, PAUSE_MS, error.details);
         longest = error.nextDelayMs;
       }
-      const within = (ms: number) => Math.max(0, Math.min(ms, longest, Math.min(end, last) - Date.now()));
-      await sleep(within(Math.max(PAUSE_MS, Date.now() - began)), undefined, { signal });
+      const within = (ms: number) => Math.max(0, Math.min(ms, longest, Math.min(end, last) - temporalNow()));
+      await sleep(within(Math.max(PAUSE_MS, temporalNow() - began)), undefined, { signal });
       await changes.after(count, within(quiet), signal);
       if (changes.count !== count) quiet = PAUSE_MS;
     }

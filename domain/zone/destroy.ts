@@ -1,6 +1,7 @@
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import { resources } from '../resources/index.ts';
 import { roleStep } from './access-steps.ts';
+import { goesAlong } from './goes-along.ts';
 import { httpsFolder } from './https.ts';
 import type { ManifestEntry, ZoneManifest } from './manifest.ts';
 
@@ -19,17 +20,21 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
   const layers: DestroyStep[][] = [];
   while (rest.length > 0) {
     const needed = new Set(rest.flatMap((entry) => neededBy(entry, rest, manifest)));
-    const free = withAllMachines(
-      rest.filter(({ step }) => !needed.has(step)),
-      rest,
-    );
+    const unneeded = rest.filter(({ step }) => !needed.has(step));
+    // What takes no time keeps nothing waiting.
+    const free = unneeded.some(goesAlong) ? unneeded.filter(goesAlong) : withAllMachines(unneeded, rest);
     // Needs that go round cannot come from a plan; the order of making is right then, too.
     const layer = free.length > 0 ? free : rest.slice(-1);
     layers.push(layer.map(withSummary));
-    rest = rest.filter((entry) => !layer.includes(entry));
+    const gone = new Set(layer);
+    rest = rest.filter((entry) => !gone.has(entry));
   }
   return layers;
 }
+
+/** The next parts to unmake, all of which can go at the same time; none when only such are left as have gone along. */
+export const nextToGo = (manifest: ZoneManifest): DestroyStep[] =>
+  planDestroy(manifest).find((layer) => !layer.some(goesAlong)) ?? [];
 
 /** EC2 takes a minute to end a machine, or all of them: those that may go wait until the others may, too. */
 function withAllMachines(free: ManifestEntry[], rest: readonly ManifestEntry[]): ManifestEntry[] {

@@ -29,6 +29,12 @@ export interface ClusterHealth {
   readonly silent: Readonly<Partial<Record<Witness, readonly string[]>>>;
 }
 
+/** Machines that are named as off or silent. Where there are more, none is replaced: the zone has another trouble. */
+export const MOST_OFF = 50;
+
+/** So many of them as show that they are too many. */
+export const named = <T>(machines: readonly T[]): T[] => machines.slice(0, MOST_OFF + 1);
+
 /** Of a layer, so that a zone of any size fits into a history. */
 const MOST = { lines: 5, characters: 200 };
 

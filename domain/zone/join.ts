@@ -14,7 +14,6 @@ import { borderAddressSteps } from './network-steps.ts';
 import {
   aboutZone,
   mustBeActive,
-  usedBy,
   type ManifestEntry,
   type PartRef,
   type ZoneAbout,
@@ -22,6 +21,7 @@ import {
 } from './manifest.ts';
 import { tagged } from './tagged-steps.ts';
 import { withNode } from './node-step.ts';
+import { usedBy } from './used-by.ts';
 
 /** Roles that a machine can join an existing zone in. */
 export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];

@@ -1,9 +1,10 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../errors.ts';
-import { dependenciesOf, mustFit, type PlannedStep } from '../plan.ts';
+import { dependenciesOf } from '../plan.ts';
 import { kinds } from '../resources/index.ts';
 import { ownerSchema } from '../resources/resource.ts';
 import { zoneFactsSchema, type ZoneFacts } from './facts.ts';
+import { goesAlong } from './goes-along.ts';
 import type { ZonePlan } from './plan.ts';
 import { zoneSpecSchema, type ZoneSpec } from './spec.ts';
 
@@ -29,31 +30,6 @@ export const refsOf = (parts: readonly ManifestEntry[]): Map<string, PartRef> =>
   new Map(parts.flatMap(({ step, ref }) => (ref === undefined ? [] : [[step, ref] as const])));
 
 export type PartRef = NonNullable<ManifestEntry['ref']>;
-
-/**
- * What steps use of a zone that is there, by step.
- *
- * @param refusal how the message begins: `Cannot join worker-2 to zone "zone03"`
- * @throws {ZonewrightError} `Conflict` when the zone lacks one of those that are needed
- */
-export function usedBy(
-  steps: readonly PlannedStep[],
-  needs: readonly string[],
-  parts: readonly ManifestEntry[],
-  refusal: string,
-): Record<string, PartRef> {
-  const refs = refsOf(parts);
-  const missing = needs.filter((step) => !refs.has(step));
-  if (missing.length > 0) {
-    throw new ZonewrightError(
-      'Conflict',
-      `${refusal}: its manifest lacks ${missing.map((step) => `"${step}"`).join(', ')}`,
-      { details: { missing } },
-    );
-  }
-  mustFit(steps, refs);
-  return Object.fromEntries([...refs].filter(([step]) => needs.includes(step)));
-}
 
 export const ZONE_STATES = ['creating', 'active', 'destroying', 'destroyed'] as const;
 export type ZoneState = (typeof ZONE_STATES)[number];
@@ -125,10 +101,11 @@ export const withNeeds = (manifest: ZoneManifest, needs: ZoneManifest['needs']):
   needs: { ...manifest.needs, ...needs },
 });
 
-/** Forgets what a step made, once it is gone; succeeds when it is not there. */
-export function withoutMade(manifest: ZoneManifest, step: string, at: string): ZoneManifest {
-  const { [step]: _, ...needs } = manifest.needs;
-  return { ...manifest, made: manifest.made.filter((each) => each.step !== step), needs, updatedAt: at };
+/** Forgets what steps made, once it is gone; succeeds when it is not there. */
+export function withoutMade(manifest: ZoneManifest, steps: readonly string[], at: string): ZoneManifest {
+  const gone = new Set(steps);
+  const needs = Object.fromEntries(Object.entries(manifest.needs).filter(([step]) => !gone.has(step)));
+  return { ...manifest, made: manifest.made.filter(({ step }) => !gone.has(step)), needs, updatedAt: at };
 }
 
 /** Names of the machines that a manifest lists, complete or half made: `worker-0`, in order. */
@@ -197,5 +174,13 @@ export function withState(manifest: ZoneManifest, state: ZoneState, at: string):
       { details: { zone: manifest.zone, from: manifest.state, to: state } },
     );
   }
-  return { ...manifest, state, updatedAt: at };
+  if (state !== 'destroyed') return { ...manifest, state, updatedAt: at };
+  return {
+    ...withoutMade(
+      manifest,
+      manifest.made.filter(goesAlong).map(({ step }) => step),
+      at,
+    ),
+    state,
+  };
 }

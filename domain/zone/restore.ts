@@ -13,13 +13,13 @@ import {
   aboutZone,
   mustBeActive,
   refsOf,
-  usedBy,
   type ManifestEntry,
   type PartRef,
   type ZoneAbout,
   type ZoneManifest,
 } from './manifest.ts';
 import { tagged } from './tagged-steps.ts';
+import { usedBy } from './used-by.ts';
 
 /** What a zone's etcd is brought back from, and on which machine. Plain JSON. */
 export interface RestorePlan {

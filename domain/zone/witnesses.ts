@@ -1,7 +1,7 @@
 /** Who says of a machine that it is off or silent, and whether it is the machine that has broken or what is around it. */
 import { z } from 'zod';
 import { AVAILABILITY_ZONES } from './addresses.ts';
-import { WITNESSES, type ClusterHealth, type Director } from './health.ts';
+import { MOST_OFF, named, WITNESSES, type ClusterHealth, type Director } from './health.ts';
 import { machineNamed } from './machine-names.ts';
 import { instanceStep } from './machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest } from './manifest.ts';
@@ -63,7 +63,7 @@ export function troubled(
     const isOff = off.some((one) => one.instanceId === instanceId);
     return isOff || witnesses.length === 0 ? [] : [{ machine, instanceId, state: SILENT, witnesses }];
   });
-  return [...off, ...silent];
+  return named([...off, ...silent.filter(isProven), ...silent.filter((one) => !isProven(one))]);
 }
 
 /** Of a machine that runs one witness may be wrong: it may be the witness that is cut off. */
@@ -75,6 +75,8 @@ const SHARE = 0.3;
 
 /** Why these machines have not broken each by itself; nothing where they may have. */
 export function partitionOf({ machines, off, names = {} }: Omit<MachinesSeen, 'active'>): string | undefined {
+  if (off.length > MOST_OFF)
+    return `more than ${MOST_OFF} of ${machines} machines are off at once, so something else is wrong`;
   if (off.length > 1 && off.length > SHARE * machines)
     return `${off.length} of ${machines} machines are off at once, so something else is wrong`;
   const places = Map.groupBy(

@@ -32,7 +32,7 @@ const ORDERS: readonly Order[] = [
     activity: 'store.purge',
     input: { zone: 'zone03', prefixes: machineFolders('zone03', activeZone().made) },
   },
-  { activity: 'instance.reboot', input: { instanceId: 'i-0123456789abcdef0' } },
+  { activity: 'instances.reboot', input: { instanceIds: ['i-0123456789abcdef0'] } },
 ];
 /** So many requests to one server are under way at a time. */
 const AT_ONCE = 40;

@@ -1,7 +1,6 @@
 /** A zone as its operations leave it: a manifest, instances, an API server with nodes and pods, and a worker on its border. */
 import { CreateSubnetCommand, CreateVpcCommand, RunInstancesCommand } from '@aws-sdk/client-ec2';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
-import { V1MicroTime } from '@kubernetes/client-node';
 import { NativeConnection, Worker } from '@temporalio/worker';
 import { withDiscovery } from '../../activities/cloud/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
@@ -23,6 +22,7 @@ import { activeZone } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { eventually } from '../workflows/frame.ts';
 import type { ToyOperations } from './toy-operations.ts';
+import { lead } from './leaders.ts';
 
 const signal = new AbortController().signal;
 const BACKUPS = { proven: '2026-02-01T12:00:00.000Z', latest: '2026-02-01T13:00:00.000Z' };
@@ -150,13 +150,7 @@ export class LivingZone {
       const labels = { [SERVICE_LABEL]: 'web', [NUMBER_LABEL]: String(Number(number) + 1) };
       await addPod(this.api, { namespace: 'default', node, name: `web-${number}` }, { labels });
     }
-    // As their leaders would renew them, for longer than any test takes.
-    const renewTime = new V1MicroTime(new Date(Date.now() + 3_600_000));
-    for (const name of ['kube-controller-manager', 'kube-scheduler']) {
-      const spec = { holderIdentity: 'director-0', renewTime };
-      const body = { metadata: { name }, spec };
-      await this.api.coordination.createNamespacedLease({ namespace: 'kube-system', body });
-    }
+    await lead(this.api);
     await withDiscovery(this.#plane.access.discovery, async (client) => {
       const report = { revision: 1, drained: 1, at: new Date().toISOString() };
       const border = instances.get('border-0');

@@ -37,7 +37,11 @@ export const answers: Answers = {
   'machines.watch': () => ({ active: true, machines: 1, off: [] }),
   'instance.state': ({ until }) => ({ state: until, code: '', reason: '' }),
   'instance.look': ({ instanceId }, world) => ({ state: world.stateOf(instanceId) }),
-  'instance.reboot': nothing,
+  'instances.reboot': nothing,
+  'instances.off': ({ instanceIds }, world) => ({
+    gone: instanceIds.filter((id) => world.stateOf(id) === 'terminated'),
+    stopped: instanceIds.filter((id) => world.stateOf(id) === 'stopped'),
+  }),
   'instance.switch-off': ({ instanceId }, world) => {
     world.off = [...world.off, instanceId];
   },
@@ -56,6 +60,9 @@ export const answers: Answers = {
   'node.drain': () => ({ state: 'empty', ready: true, blocked: [] }),
   'node.empty': nothing,
   'nodes.list': () => [],
+  'nodes.ready': nothing,
+  'restored.add': nothing,
+  'restored.forget': nothing,
   'nodes.look': () => [],
   'pod.answers': ({ name, node = 'a node' }) => ({ pod: name, node, address: '10.64.0.2' }),
   'pod.remove': nothing,

@@ -8,11 +8,11 @@ import { servicesText } from '../../domain/services/spec.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { isGate } from '../operations/harness/kills.ts';
 import { eventually } from '../workflows/frame.ts';
-import { fails, inTurn, type Script } from './cloud.ts';
+import { fails, inTurn, USUAL, type Script } from './cloud.ts';
 import { servicesOf, withSent, withServices } from './running-services.ts';
 import { Server } from './server.ts';
 import { World } from './world.ts';
-import { activeZone } from './zones.ts';
+import { activeZone, withWorkers } from './zones.ts';
 import { mustBeSmall, runsOf, type Event, type Runs } from './histories.ts';
 
 const ZONE = 'zone03';
@@ -67,9 +67,48 @@ suite('in a large zone', () => {
     assert.deepEqual(left.world.manifest?.state, 'destroyed');
   });
 
-  test('etcd is restored where there are 30 workers and 200 services', async () => {
-    const world = withServices(activeZone({ workers }), all('x:1'));
-    await run('EtcdRestore', world, { backup: 'nightly' });
+  test('etcd is restored where there are 200 services and 500 workers, all of which have come since', async () => {
+    const zone = activeZone({ ...withWorkers(500), router: 'every-node' });
+    const world = withServices(zone, all('x:1'));
+    const former = Array.from({ length: 500 }, (_, at) => `i-${String(at).padStart(17, '0')}`);
+    world.off = [world.idOf('machines/worker-7/instance')];
+    const counts: Record<string, number> = {};
+    const count = (what: string, { length }: readonly unknown[]) => {
+      counts[what] = (counts[what] ?? 0) + length;
+      return USUAL;
+    };
+    await run(
+      'EtcdRestore',
+      world,
+      { backup: 'nightly' },
+      {
+        'nodes.list': former,
+        'instances.reboot': ({ instanceIds }) => count('rebooted', instanceIds),
+        'nodes.ready': ({ instanceIds }) => count('waited for', instanceIds),
+        'restored.add': ({ owner, plans }) => count(owner.step, plans),
+        'restored.forget': ({ owner, plans }) => count(owner.step, plans),
+      },
+    );
+    assert.deepEqual(counts, {
+      'discovery/agents': 501,
+      'discovery/definitions': 200,
+      'nodes/gone': 500,
+      rebooted: 499,
+      'waited for': 499,
+      'nodes/joined': 499,
+      'discovery/routers': 501,
+    });
+  });
+
+  test('among 500 workers a service is rolled, and one of them joins, is labelled, replaced and removed', async () => {
+    const wanted = { ...all('x:1'), ...all('x:2', 1) };
+    const world = withSent(withServices(activeZone(withWorkers(500)), all('x:1')), wanted);
+    const named = (machine: string) => ({ machine, instanceId: world.idOf(`machines/${machine}/instance`) });
+    await run('ApplyServices', world, { services: servicesText(wanted).digest });
+    await run('NodeJoin', world, { role: 'worker', machine: 'worker-500' });
+    await run('LabelNode', world, { ...named('worker-1'), labels: { 'example.com/rack': 'a' } });
+    await run('NodeReplace', world, named('worker-2'));
+    await run('NodeRemove', world, named('worker-3'));
   });
 
   test('a node leaves with as many pods as a kubelet takes, each kept by a budget', async () => {

@@ -1,7 +1,6 @@
 /** How long the histories of an operation are. */
-import type { WorkflowHandle } from '@temporalio/client';
+import type { Client, WorkflowHandle } from '@temporalio/client';
 import assert from 'node:assert/strict';
-import type { Server } from './server.ts';
 
 const MAX_EVENTS = 2_000;
 const MAX_BYTES = 32 * 1024;
@@ -10,7 +9,7 @@ export type Runs = Awaited<ReturnType<WorkflowHandle['fetchHistory']>>[];
 export type Event = NonNullable<Runs[number]['events']>[number];
 
 /** Histories of all runs of a workflow, the latest first. */
-export async function runsOf(server: Server, workflowId: string): Promise<Runs> {
+export async function runsOf(server: { readonly client: Client }, workflowId: string): Promise<Runs> {
   const runs: Runs = [];
   for (let runId: string | null | undefined; runId !== '';) {
     const history = await server.client.workflow.getHandle(workflowId, runId ?? undefined).fetchHistory();

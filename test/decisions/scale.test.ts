@@ -10,20 +10,14 @@ import { mustBeSmall, runsOf } from './histories.ts';
 import { Server } from './server.ts';
 import { World } from './world.ts';
 import { manifestOf } from './zone-store.ts';
+import { withWorkers } from './zones.ts';
 
 const ZONE = 'zone03';
 const WORKERS = isGate ? 500 : 80;
 /** So many have joined when the cloud refuses one. */
 const REFUSED_AT = WORKERS - 20;
 
-const specOf = (count: number) => {
-  const { network, kubernetes } = zoneSpec();
-  return zoneSpec({
-    network: { ...network, cidr: '10.0.0.0/20' },
-    kubernetes: { ...kubernetes, podCidr: '10.64.0.0/14' },
-    workers: [{ instanceType: 't3.medium', count }],
-  });
-};
+const specOf = (count: number) => zoneSpec(withWorkers(count));
 
 suite(`a zone of ${WORKERS} workers`, () => {
   const world = new World();

@@ -90,6 +90,7 @@ export class World {
     const stay = this.things.filter(
       (thing) =>
         !going.includes(thing) &&
+        !going.some(({ ref }) => ref.id === (thing.plan['routeTableId'] ?? thing.plan['hostedZoneId'])) &&
         !(GOES_WITH[kind]?.includes(thing.kind) && machines.includes(thing.plan['instanceId'])),
     );
     // What is inside a zone lives on its directors.

@@ -2,7 +2,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { groundOf, movedServices, specsOf } from '../../domain/services/ground.ts';
 import { servicesText, type ServicesSpec } from '../../domain/services/spec.ts';
 import type { RecordedService } from '../../domain/services/record.ts';
-import { destroyHash, planDestroy } from '../../domain/zone/destroy.ts';
+import { destroyHash, nextToGo } from '../../domain/zone/destroy.ts';
 import {
   aboutZone,
   mustBeActive,
@@ -67,7 +67,7 @@ export const zoneStore: Pick<Answers, OfManifest> = {
     }),
   'manifest.forget': ({ steps, state, operation, at }, world) =>
     change(world, operation, (manifest) => {
-      const less = steps.reduce((all, step) => withoutMade(all, step, at), manifest);
+      const less = withoutMade(manifest, steps, at);
       return state === undefined ? less : withState(less, state, at);
     }),
   'manifest.about': (_name, world) => aboutZone(manifestOf(world)),
@@ -82,7 +82,7 @@ export const zoneStore: Pick<Answers, OfManifest> = {
       destroyHash: destroyHash(manifest),
     };
   },
-  'manifest.nextToGo': ({ limit }, world) => (planDestroy(manifestOf(world))[0] ?? []).slice(0, limit),
+  'manifest.nextToGo': ({ limit }, world) => nextToGo(manifestOf(world)).slice(0, limit),
   'services.copy': (_zones, world) => {
     const services = specsOf({ recorded: world.services });
     const { digest } = servicesText(services);

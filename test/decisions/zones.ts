@@ -41,3 +41,13 @@ export function withTwin(world: World, machine: string, twin: string): World {
   }
   return copy;
 }
+
+/** What a zone's file says to have room for hundreds of workers, and so many of them. */
+export function withWorkers(count: number): Partial<ZoneSpecInput> {
+  const { network, kubernetes } = zoneSpec();
+  return {
+    network: { ...network, cidr: '10.0.0.0/20' },
+    kubernetes: { ...kubernetes, podCidr: '10.64.0.0/14' },
+    workers: [{ instanceType: 't3.medium', count }],
+  };
+}

@@ -37,7 +37,7 @@ test('machines that only one of manifest and tags knows are named, each with wha
   assert.deepEqual(gone.missing, [
     { what: `worker-0 (${id})`, remedy: 'zonewright node replace zone03 worker-0' },
   ]);
-  const unknown = withoutMade(manifest, 'machines/worker-0/instance', AT);
+  const unknown = withoutMade(manifest, ['machines/worker-0/instance'], AT);
   const plan = planAdoption(found({ manifest: unknown }), false);
   assert.deepEqual(
     plan.strays.map((one) => [one.id, one.operation]),

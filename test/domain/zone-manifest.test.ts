@@ -74,7 +74,7 @@ test('withMade() adds once, replaces in place, and withoutMade() succeeds on not
     ],
   );
   assert.equal(manifest.updatedAt, LATER);
-  manifest = withoutMade(withoutMade(manifest, 'a', LATER), 'a', LATER);
+  manifest = withoutMade(withoutMade(manifest, ['a'], LATER), ['a'], LATER);
   assert.deepEqual(
     manifest.made.map(({ step }) => step),
     ['b'],
@@ -170,7 +170,7 @@ test('what joined later is unmade before what it needs, and its needs are forgot
     .flat()
     .map(({ step }) => step);
   assert.ok(order.indexOf(joined) < order.indexOf('network/vpc'));
-  assert.deepEqual(withoutMade(grown, joined, AT), { ...plain, updatedAt: AT });
+  assert.deepEqual(withoutMade(grown, [joined], AT), { ...plain, updatedAt: AT });
 });
 
 test('operations change active zones only', () => {

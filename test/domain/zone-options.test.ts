@@ -111,7 +111,7 @@ test('the data of a worker goes by "node remove" and with its zone, and by nothi
     [['worker-1', false]],
   );
   assert.throws(() => update(manifest, { workers: [pool, pool] }), /no pool has room for worker-1/);
-  const waiting = withoutMade(manifest, 'machines/worker-1/instance', manifest.updatedAt);
+  const waiting = withoutMade(manifest, ['machines/worker-1/instance'], manifest.updatedAt);
   const replace = (wish = {}) =>
     planReplace(waiting, { machine: 'worker-1', force: false, ...wish }, nodeUserData);
   assert.ok('machines/worker-1/data-volume' in replace().join.uses);

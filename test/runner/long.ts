@@ -40,6 +40,7 @@ const LONG: Readonly<Record<string, number>> = {
   'test/zone/etcd-restore.test.ts': 9,
   'test/zone/examples.test.ts': 9,
   'test/zone/five-directors.test.ts': ONLY_IN_GATE,
+  'test/zone/hollow-nodes.test.ts': ONLY_IN_GATE,
   'test/zone/hosts.test.ts': ONLY_IN_GATE,
   'test/zone/images.test.ts': 5,
   'test/zone/logs.test.ts': 4,

@@ -1,7 +1,7 @@
 /** What the tests do inside machines of a zone, as its own root could. */
 import {
   EC2Client,
-  DescribeInstancesCommand,
+  paginateDescribeInstances,
   RebootInstancesCommand,
   StartInstancesCommand,
   StopInstancesCommand,
@@ -16,6 +16,7 @@ import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { machineName, namespacePath } from '../../sandbox/network/names.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
 import { sandbox } from './person.ts';
+import { everything } from '../../domain/pages.ts';
 
 export interface Machine {
   readonly id: string;
@@ -25,13 +26,16 @@ export interface Machine {
 }
 
 /** Running machines of a zone by their slots: `border-0`, `director-0` ... */
-export async function machinesOf(zone: string): Promise<Map<string, Machine>> {
+export async function machinesOf(zone: string, named = '*'): Promise<Map<string, Machine>> {
   const Filters = [
     { Name: 'tag:zonewright:zone', Values: [zone] },
+    ...(named === '*' ? [] : [{ Name: 'tag:zonewright:step', Values: [`machines/${named}/instance`] }]),
     { Name: 'instance-state-name', Values: ['running'] },
   ];
-  const { Reservations = [] } = await withEc2((ec2) => ec2.send(new DescribeInstancesCommand({ Filters })));
-  const instances = Reservations.flatMap(({ Instances = [] }) => Instances);
+  const reservations = await withEc2((client) =>
+    everything(paginateDescribeInstances({ client }, { Filters }), (page) => page.Reservations),
+  );
+  const instances = reservations.flatMap(({ Instances = [] }) => Instances);
   return new Map(
     instances.map(({ InstanceId = '', NetworkInterfaces, PrivateIpAddress = '', PublicIpAddress, Tags }) => {
       const step = Tags?.find(({ Key }) => Key === 'zonewright:step')?.Value ?? '';

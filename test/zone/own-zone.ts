@@ -80,7 +80,7 @@ export class OwnZone {
   }
 
   async machine(name: string): Promise<Machine> {
-    return (await machinesOf(this.name)).get(name) ?? assert.fail(`${name} does not run`);
+    return (await machinesOf(this.name, name)).get(name) ?? assert.fail(`${name} does not run`);
   }
 
   /** The service of the examples. */

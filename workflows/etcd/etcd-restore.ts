@@ -1,4 +1,3 @@
-import { patched } from '@temporalio/workflow';
 import { operations } from '../../domain/operations.ts';
 import { mustRef } from '../../domain/plan.ts';
 import type { Kind } from '../../domain/resources/index.ts';
@@ -27,9 +26,6 @@ export interface EtcdRestoreResult {
   readonly revision: string;
 }
 
-/** Restores that began before leave the fresh discovery as it is until they end. */
-const SEEDS_DISCOVERY = 'restore-seeds-discovery';
-
 const PASSING: readonly Kind[] = ['instance-halt', 'snapshot-copy'];
 
 /**
@@ -50,9 +46,9 @@ export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
       refs: new Map(Object.entries(plan.uses)),
       ledger: withoutPassing(manifest),
     });
-    const discovery = patched(SEEDS_DISCOVERY) ? await restoredDiscovery(operation, input, plan) : undefined;
-    const { revision } = await zoneWorks(operation, input, plan, { mark: left?.mark, seed: discovery?.seed });
-    await discovery?.works();
+    const discovery = await restoredDiscovery(operation, input);
+    const { revision } = await zoneWorks(operation, input, plan, { mark: left?.mark, seed: discovery.seed });
+    await discovery.works();
     keepBackup(operation);
     await removeCopy(operation);
     await removeOld(operation, input, plan, manifest);

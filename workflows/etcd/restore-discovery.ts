@@ -1,14 +1,11 @@
-import type { PlannedStep } from '../../domain/plan.ts';
 import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import type { RecordedService } from '../../domain/services/record.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import { discoveryStep } from '../../domain/zone/machine-steps.ts';
-import type { RestorePlan } from '../../domain/zone/restore.ts';
 import type { Operation } from '../frame/operation.ts';
-import { applyPlan } from '../frame/steps.ts';
 import { partsOfSteps } from '../manifest/parts.ts';
 import { recordedOf } from '../manifest/services.ts';
+import { catchUp } from './catch-up.ts';
 
 export interface RestoredDiscovery {
   /** Lets everybody in but routers, and says how services are reached. */
@@ -25,7 +22,6 @@ export interface RestoredDiscovery {
 export async function restoredDiscovery(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
-  { domain }: Pick<RestorePlan, 'domain'>,
 ): Promise<RestoredDiscovery> {
   const name = { bucket, key: manifestKey(zone) };
   const { machines } = await operation.look('manifest.about', name, 'reading the manifest');
@@ -39,56 +35,47 @@ export async function restoredDiscovery(
   const services = await operation.look('services.names', { bucket, zone }, 'reading which services it has');
   const recorded = await recordedOf(operation, { bucket, zone }, services);
   const members = parts.map(({ plan }) => discoveryMember.plan.parse(plan));
-  const definitions = Object.entries(recorded).map(([service, one]) => definitionStep(domain, service, one));
   return {
     seed: async () => {
-      const silently = members.map((member) => memberStep(withheld(member), domain));
-      await applyPlan(operation, [...silently, ...definitions]);
+      await letIn(operation, zone, 'agents', members.map(withheld));
+      await catchUp(operation, zone, 'add', {
+        step: 'discovery/definitions',
+        kind: 'service-definition',
+        summary: 'defining how services are reached',
+        plans: Object.entries(recorded).map(([service, { definition }]) => ({ service, definition })),
+      });
     },
-    works: async () => {
-      if (services.length > 0)
-        await operation.waitFor(
-          'services.projected',
-          { services },
-          { what: 'all that runs to be announced again', zone },
-        );
-      const routers = members.filter(isRouting).map((member) => memberStep(member, domain));
-      await applyPlan(operation, routers);
-      if (routers.length > 0)
-        await operation.waitFor('discovery.loaded', { revision: 0 }, { what: 'routers to answer', zone });
-      if (services.length > 0)
-        await operation.waitFor(
-          'services.projected',
-          { services, routed: true },
-          { what: 'every router to route by what is announced', zone },
-        );
-    },
+    works: () => routeAgain(operation, zone, services, members.filter(isRouting)),
   };
 }
 
-/** Never undone by itself: it goes with the fresh director, and removed alone it would let routers forget services. */
-const HERE_ONLY = { shared: true } as const;
-
 type Member = PlanOf<'discovery-member'>;
 
-const memberStep = (member: Member, domain: string): PlannedStep => ({
-  ...HERE_ONLY,
-  step: discoveryStep(member.machine),
-  kind: 'discovery-member',
-  name: `${domain}-${member.machine}`,
-  summary: `letting the agents of ${member.machine} into the fresh discovery`,
-  plan: member,
-});
+async function routeAgain(
+  operation: Operation,
+  zone: string,
+  services: readonly string[],
+  routers: readonly Member[],
+) {
+  const projected = async (what: string, routed: boolean) => {
+    if (services.length > 0)
+      await operation.waitFor('services.projected', { services, routed }, { what, zone });
+  };
+  await projected('all that runs to be announced again', false);
+  await letIn(operation, zone, 'routers', routers);
+  if (routers.length > 0)
+    await operation.waitFor('discovery.loaded', { revision: 0 }, { what: 'routers to answer', zone });
+  await projected('every router to route by what is announced', true);
+}
+
+const letIn = (operation: Operation, zone: string, who: string, plans: readonly Member[]) =>
+  catchUp(operation, zone, 'add', {
+    step: `discovery/${who}`,
+    kind: 'discovery-member',
+    summary: `letting ${who} into the fresh discovery`,
+    plans,
+  });
 
 const isRouting = ({ podCidr, router }: Member): boolean => podCidr === undefined || router === true;
 
 const withheld = (member: Member): Member => (isRouting(member) ? { ...member, withheld: 'router' } : member);
-
-const definitionStep = (domain: string, service: string, { definition }: RecordedService): PlannedStep => ({
-  ...HERE_ONLY,
-  step: `services/${service}/definition`,
-  kind: 'service-definition',
-  name: `${domain}-${service}`,
-  summary: `defining how ${service} is reached`,
-  plan: { service, definition },
-});

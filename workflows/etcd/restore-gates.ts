@@ -7,7 +7,7 @@ export async function zoneWorks(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
   { machine, snapshot, hash }: RestorePlan,
-  { mark, seed }: { readonly mark: string | undefined; readonly seed: (() => Promise<void>) | undefined },
+  { mark, seed }: { readonly mark: string | undefined; readonly seed: () => Promise<void> },
 ) {
   const restored = {
     ...(snapshot.nonce === undefined ? {} : { nonce: snapshot.nonce }),
@@ -23,7 +23,7 @@ export async function zoneWorks(
     { members: 1 },
     { what: 'the restored etcd to take and give back a value', zone },
   );
-  await seed?.();
+  await seed();
   await operation.waitFor('apiserver.ready', {}, { what: 'the API server to be ready', zone });
   await operation.waitFor('components.ready', {}, { what: 'controller-manager and scheduler', zone });
   await workersJoinAgain(operation, { zone, bucket });

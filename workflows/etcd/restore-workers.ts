@@ -2,16 +2,15 @@
  * Workers of a zone whose etcd was brought back: it knows those of its own time. Who left since is forgotten, with the
  * pods that nobody else would give up; who joined since registers anew, which kubelets do at boot only.
  */
-import { machineNamed } from '../../domain/zone/machine-names.ts';
-import { nodeName } from '../../domain/pki/facts.ts';
-import { admissionStep, instanceStep } from '../../domain/zone/machine-steps.ts';
-import { manifestKey, type ManifestEntry } from '../../domain/zone/manifest.ts';
-import { failLeftover } from '../frame/ending.ts';
-import type { Operation } from '../frame/operation.ts';
-import { applyPlan } from '../frame/steps.ts';
-import { partsOfSteps } from '../manifest/parts.ts';
-import { unwind, type UndoEntry } from '../frame/undo.ts';
 import { isHost } from '../../domain/hosts.ts';
+import { nodeName } from '../../domain/pki/facts.ts';
+import { nodeAdmission } from '../../domain/resources/node-admission.ts';
+import { machineNamed } from '../../domain/zone/machine-names.ts';
+import { admissionStep, instanceStep } from '../../domain/zone/machine-steps.ts';
+import { manifestKey, refsOf } from '../../domain/zone/manifest.ts';
+import type { Operation } from '../frame/operation.ts';
+import { partsOfSteps } from '../manifest/parts.ts';
+import { catchUp } from './catch-up.ts';
 
 interface Place {
   readonly zone: string;
@@ -20,98 +19,79 @@ interface Place {
 
 interface Worker {
   readonly machine: string;
-  readonly node: string;
   readonly instanceId: string;
-  /** As it was admitted when it joined; absent where its join was stopped before that. */
-  readonly admission?: ManifestEntry | undefined;
 }
 
+/** One that is off is not waited for: among hundreds one always is. */
 export async function workersJoinAgain(operation: Operation, place: Place): Promise<void> {
+  const { zone } = place;
   const workers = await workersOf(operation, place);
-  const known = await operation.look(
-    'nodes.list',
-    {},
-    'reading which nodes the restored etcd knows',
-    place.zone,
+  const known = await operation.look('nodes.list', {}, 'reading which nodes the restored etcd knows', zone);
+  const own = idsOf(workers);
+  const others = known.filter((id) => /^i-[0-9a-f]+$/.test(id) && !own.includes(id));
+  const { gone, stopped } = await operation.look(
+    'instances.off',
+    { instanceIds: [...own, ...others] },
+    'looking which of their machines are off',
   );
-  await forgetGone(
-    operation,
-    place.zone,
-    known.filter((node) => !workers.some((worker) => worker.node === node)),
-  );
-  await Promise.all(
-    workers.map((worker) => joinAgain(operation, worker, known.includes(worker.node), place.zone)),
-  );
+  await catchUp(operation, zone, 'forget', {
+    step: 'nodes/gone',
+    kind: 'node',
+    summary: 'forgetting the nodes that have left since',
+    // One whose machine is still there may be somebody's who has yet to say so.
+    plans: others
+      .filter((id) => gone.includes(id) || isHost(id))
+      .map((instanceId) => ({ node: nodeName({ instanceId, role: 'worker' }), instanceId })),
+  });
+  const on = workers.filter(({ instanceId }) => !gone.includes(instanceId) && !stopped.includes(instanceId));
+  const unknown = on.filter(({ instanceId }) => !known.includes(instanceId));
+  await register(operation, zone, on, unknown);
+  await admit(operation, place, unknown);
 }
 
-async function workersOf(operation: Operation, { zone, bucket }: Place): Promise<Worker[]> {
-  const name = { bucket, key: manifestKey(zone) };
+const idsOf = (workers: readonly Worker[]): string[] => workers.map(({ instanceId }) => instanceId);
+
+async function workersOf(operation: Operation, place: Place): Promise<Worker[]> {
+  const name = { bucket: place.bucket, key: manifestKey(place.zone) };
   const { machines } = await operation.look('manifest.about', name, 'reading the manifest');
   const workers = machines.filter((machine) => machineNamed(machine)?.role === 'worker');
-  const steps = workers.flatMap((machine) => [instanceStep(machine), admissionStep(machine)]);
-  const parts = await partsOfSteps(operation, { zone, bucket }, steps, 'reading its workers');
-  const partOf = (step: string) => parts.find((part) => part.step === step);
+  const refs = refsOf(await partsOfSteps(operation, place, workers.map(instanceStep), 'reading its workers'));
   return workers.flatMap((machine) => {
-    const instanceId = partOf(instanceStep(machine))?.ref?.id;
-    if (instanceId === undefined) return [];
-    const node = nodeName({ instanceId, role: 'worker' });
-    return [{ machine, node, instanceId, admission: partOf(admissionStep(machine)) }];
+    const instanceId = refs.get(instanceStep(machine))?.id;
+    return instanceId === undefined ? [] : [{ machine, instanceId }];
   });
 }
 
-/** Only of machines that EC2 says are gone: another may be somebody's who has yet to say so. */
-async function forgetGone(operation: Operation, zone: string, nodes: readonly string[]): Promise<void> {
-  const entries: UndoEntry[] = [];
-  for (const node of nodes) {
-    const [instanceId = ''] = /^i-[0-9a-f]+/.exec(node) ?? [];
-    if (instanceId === '') continue;
-    const { state } = await operation.look(
-      'instance.look',
-      { instanceId },
-      `looking at the machine of ${node}`,
+async function register(
+  operation: Operation,
+  zone: string,
+  all: readonly Worker[],
+  unknown: readonly Worker[],
+): Promise<void> {
+  const instanceIds = idsOf(unknown).filter((id) => !isHost(id));
+  if (instanceIds.length > 0)
+    await operation.act(
+      'instances.reboot',
+      { instanceIds },
+      'rebooting workers that have joined since, so that they register',
     );
-    if (state !== 'terminated' && state !== 'shutting-down' && !isHost(instanceId)) continue;
-    const { environment } = operation.input;
-    const owner = {
-      environment,
-      zone,
-      operation: operation.id,
-      step: `nodes/${node}`,
-      incarnation: 1,
-      name: node,
-    };
-    entries.push({
-      kind: 'node',
-      input: { owner, plan: { node, instanceId } },
-      layer: 1,
-      temporary: false,
-      zone,
-    });
-  }
-  const stuck = await unwind(entries, operation);
-  if (stuck.length > 0) throw failLeftover(operation, stuck, []);
+  const hosts = unknown.filter(({ instanceId }) => isHost(instanceId)).map(({ machine }) => machine);
+  const what = `all nodes to be ready${hosts.length === 0 ? '' : `: restart the kubelet of ${hosts.join(', ')}`}`;
+  await operation.waitFor(
+    'nodes.ready',
+    { instanceIds: idsOf(all) },
+    { what, zone, summary: 'waiting for all nodes' },
+  );
 }
 
-async function joinAgain(
-  operation: Operation,
-  { machine, node, instanceId, admission }: Worker,
-  isKnown: boolean,
-  zone: string,
-): Promise<void> {
-  const byHand = !isKnown && isHost(instanceId) ? `: restart the kubelet of ${machine}` : '';
-  if (!isKnown && byHand === '')
-    await operation.act('instance.reboot', { instanceId }, `rebooting ${machine}, so that it registers`);
-  await operation.waitFor(
-    'node.ready',
-    { node, instanceId },
-    { what: `node ${node} to be ready${byHand}`, zone },
-  );
-  if (isKnown || admission?.kind !== 'node-admission') return;
-  await applyPlan(operation, [
-    {
-      ...{ step: admission.step, kind: admission.kind, name: admission.owner.name, role: 'worker' },
-      summary: `letting ${machine} take work again`,
-      plan: admission.plan as never,
-    },
-  ]);
+/** As they were admitted when they joined; one whose join was stopped before that is not. */
+async function admit(operation: Operation, place: Place, workers: readonly Worker[]): Promise<void> {
+  const steps = workers.map(({ machine }) => admissionStep(machine));
+  const parts = await partsOfSteps(operation, place, steps, 'reading how they were admitted');
+  await catchUp(operation, place.zone, 'add', {
+    step: 'nodes/joined',
+    kind: 'node-admission',
+    summary: 'letting the nodes that have joined since take work again',
+    plans: parts.map(({ plan }) => nodeAdmission.plan.parse(plan)),
+  });
 }

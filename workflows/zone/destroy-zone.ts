@@ -2,7 +2,6 @@ import { isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/reasons/failure.ts';
-import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import { machineFolders, type DestroyStep } from '../../domain/zone/destroy.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import type { ActInput, LookResult } from '../frame/activities.ts';
@@ -126,10 +125,7 @@ async function unmake(
   { zone, domain }: Found,
   steps: readonly DestroyStep[],
 ): Promise<void> {
-  const entries = steps
-    // What only a machine of the zone could undo goes with its machines, which may be dead already.
-    .filter(({ kind }) => !(ZONE_KINDS as readonly Kind[]).includes(kind))
-    .map((part) => undoOfPart(part, 0, zone));
+  const entries = steps.map((part) => undoOfPart(part, 0, zone));
   await operation.gate();
   begins(operation, domain);
   const stuck = await unwind(entries, operation);

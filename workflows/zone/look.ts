@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { routingProblems } from '../../domain/discovery/routers.ts';
 import { parse } from '../../domain/parse.ts';
 import { reasonOf } from '../../domain/reasons/failure.ts';
-import type { ClusterState } from '../../domain/cluster.ts';
+import type { ClusterState, Wanted } from '../../domain/cluster.ts';
 import type { ClusterMade } from '../../domain/zone/cluster-made.ts';
 import { scheduleLook, type LookInput, type LookName } from '../frame/activities.ts';
 import { LOOK } from '../frame/retries.ts';
@@ -86,16 +86,16 @@ export async function lookAtClusterMade(raw: unknown): Promise<ClusterMade> {
  * What the creation of a zone waited for, asked once. What is not as it should be says so, and keeps nothing else from being
  * looked at.
  */
-export async function clusterOf(zone: string): Promise<ClusterState> {
-  const once = <N extends LookName>(name: N, what: string) =>
+export async function clusterOf(zone: string, wanted: Wanted = {}): Promise<ClusterState> {
+  const once = <N extends LookName>(name: N, what: string, input: Wanted = {}) =>
     orReason(
       what,
-      scheduleLook(name, {} as LookInput<N>, { ...briefly(`looking at ${what}`), ...ONCE }, zone),
+      scheduleLook(name, input as LookInput<N>, { ...briefly(`looking at ${what}`), ...ONCE }, zone),
     );
   const [etcd, api, routing] = await Promise.all([
     once('etcd.answers', 'etcd'),
     once('apiserver.ready', 'the API server'),
-    once('discovery.look', 'routing'),
+    once('discovery.look', 'routing', { onlyIll: true }),
   ]);
   const problems = [etcd, api, routing].flatMap(({ reason }) => reason ?? []);
   if (routing.found !== undefined) problems.push(...routingProblems(routing.found));
@@ -103,7 +103,7 @@ export async function clusterOf(zone: string): Promise<ClusterState> {
   if (api.found === undefined) return { nodesUnseen: api.reason ?? '', problems };
   const [components, nodes] = await Promise.all([
     once('components.ready', 'the control plane'),
-    once('nodes.look', 'the nodes'),
+    once('nodes.look', 'the nodes', wanted),
   ]);
   problems.push(...[components, nodes].flatMap(({ reason }) => reason ?? []));
   const seen = nodes.found === undefined ? { nodesUnseen: nodes.reason ?? '' } : { nodes: nodes.found };

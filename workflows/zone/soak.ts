@@ -30,7 +30,7 @@ export async function staysHealthy(
   const watch = async () => {
     for (let wellAt = Date.now(); ;) {
       await operation.gate();
-      const problems = clusterProblems(await clusterOf(zone));
+      const problems = clusterProblems(await clusterOf(zone, { onlyIll: true }));
       const now = Date.now();
       if (problems.length === 0) wellAt = now;
       else if (now - wellAt >= RECOVERY_MS) throw unhealthy(zone, problems);

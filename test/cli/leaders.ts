@@ -1,0 +1,13 @@
+import { V1MicroTime, type CoordinationV1Api } from '@kubernetes/client-node';
+
+const spec = () => ({ holderIdentity: 'director-0', renewTime: new V1MicroTime() });
+
+/** Holds the leases of controller-manager and scheduler, for as long as the API server answers. */
+export async function lead({ coordination }: { readonly coordination: CoordinationV1Api }): Promise<void> {
+  const namespace = 'kube-system';
+  for (const name of ['kube-controller-manager', 'kube-scheduler']) {
+    await coordination.createNamespacedLease({ namespace, body: { metadata: { name }, spec: spec() } });
+    const renew = () => coordination.patchNamespacedLease({ name, namespace, body: { spec: spec() } });
+    const timer = setInterval(() => void renew().catch(() => clearInterval(timer)), 5_000).unref();
+  }
+}

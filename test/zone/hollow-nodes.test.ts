@@ -1,0 +1,140 @@
+/**
+ * A zone of 500 workers, or as many as `HOLLOW_NODES` says. Its border and director are machines, and all that is asked of AWS, of
+ * Kubernetes and of discovery is really asked; only the workers are hollow.
+ */
+import { ModifyInstanceAttributeCommand } from '@aws-sdk/client-ec2';
+import assert from 'node:assert/strict';
+import { after, before, suite, test } from 'node:test';
+import { loadContext } from '../../connections/contexts.ts';
+import { connectTemporal } from '../../connections/temporal.ts';
+import { mustBeSmall } from '../decisions/histories.ts';
+import { kubectl, powerCut, withEc2 } from '../system/machines.ts';
+import { front, good, run, until } from '../system/person.ts';
+import { runFleet } from './hollow/fleet.ts';
+import { OwnZone } from './own-zone.ts';
+import { sharedSandbox } from './shared-zone.ts';
+import { MANY } from '../../sandbox/aws/profiles.ts';
+
+const WORKERS = Number(process.env['HOLLOW_NODES'] ?? 500);
+const HOLLOW = 't3.large';
+const KEEP = ['--yes', '--on-failure', 'keep'];
+
+/** Calls of workers and people, but for those of the machines' own roles. */
+async function callsOf(what: string, body: () => Promise<unknown>) {
+  const [since, began] = [(await front().calls()).at(-1)?.sequence, Date.now()];
+  await body();
+  const ours = (await front().calls(since)).filter(({ identity = '' }) => !/\/i-[0-9a-f]+$/.test(identity));
+  const s3 = ours.filter(({ service }) => service === 's3').length;
+  const others = ours.length - s3;
+  console.log(
+    `${what}: ${Math.round((Date.now() - began) / 1_000)} s, ${others} calls outside S3, ${s3} to S3`,
+  );
+  return others;
+}
+
+suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
+  const zone = new OwnZone(2);
+  const ending = new AbortController();
+  const grow = (count: number) => zone.update({ 'workers.0.count': count });
+  const ready = async () =>
+    (await kubectl(await zone.machine('border-0'), 'get', 'nodes')).match(/ Ready /g)?.length;
+  const costs = async (count: number) => ({
+    wave: await callsOf(`ten join to make ${count}`, () => grow(count)),
+    remove: await callsOf(`one of ${count} leaves`, () =>
+      good('node', 'remove', zone.name, 'worker-1', ...KEEP),
+    ),
+    join: await callsOf(`one of ${count} joins`, () => good('node', 'join', zone.name, ...KEEP)),
+    drift: await callsOf(`drift of ${count}`, () => good('zone', 'drift', zone.name)),
+  });
+
+  before(async () => {
+    await sharedSandbox();
+    await front().hollow(HOLLOW);
+    const border = until('a border', 900, () => zone.machine('border-0'), 2_000);
+    void border.then((machine) => runFleet(machine, ending.signal));
+    await zone.create({
+      'network.cidr': '10.0.0.0/20',
+      'kubernetes.podCidr': '10.128.0.0/14',
+      workers: [{ instanceType: HOLLOW, count: 10 }],
+    });
+  });
+  after(async () => {
+    ending.abort();
+    await front().hollow(undefined);
+  });
+
+  test('more workers than the account has routes for are refused', async (t) => {
+    await front().quotas({ routes: 12 });
+    t.after(() => front().quotas({ routes: MANY }));
+    const file = zone.file({ 'workers.0.count': 20 });
+    for (const words of [
+      ['zone', 'update', file],
+      ['node', 'join', zone.name],
+      ['node', 'replace', zone.name, 'worker-1'],
+    ])
+      assert.match((await run(...words, '--yes')).stderr, /quota of routes in a route table.*L-93826ACB/s);
+    assert.equal(await ready(), 10);
+  });
+
+  test('joins, a removal and drift cost what they do in a zone of twenty', async () => {
+    const small = await costs(20);
+    await grow(WORKERS - 10);
+    const large = await costs(WORKERS);
+    assert.equal(await ready(), WORKERS);
+    // What lists all instances has a page more for each hundred.
+    for (const what of ['wave', 'remove', 'join', 'drift'] as const)
+      assert.ok(large[what] <= 1.2 * small[what] + WORKERS / 40, JSON.stringify({ small, large }));
+  });
+
+  test('drift finds the one that was changed', async () => {
+    const { id: InstanceId } = await zone.machine(`worker-${WORKERS - 1}`);
+    await withEc2((ec2) =>
+      ec2.send(new ModifyInstanceAttributeCommand({ InstanceId, SourceDestCheck: { Value: true } })),
+    );
+    const { stdout } = await run('zone', 'drift', zone.name);
+    assert.deepEqual([...new Set(stdout.match(/worker-\d+/g))], [`worker-${WORKERS - 1}`]);
+  });
+
+  test('its etcd is restored while one of them is off', async () => {
+    await zone.heals();
+    await good('etcd', 'backup', zone.name);
+    await powerCut(await zone.machine('worker-2'));
+    await callsOf('restore', () => good('etcd', 'restore', zone.name, 'latest', ...KEEP));
+    await until('all others to be ready', 300, async () => (await ready()) === WORKERS - 1, 5_000);
+  });
+
+  test('its watch replaces that one, and none where half of them are cut off', async () => {
+    await good('zone', 'watch', zone.name, '--after', '20s');
+    await zone.watchSays(
+      'that it has replaced one',
+      ({ done, off }) => done.length === 1 && off.length === 0,
+    );
+    const half = (await front().runningHollow()).filter((_, at) => at % 2 === 0);
+    await front().links(half, false);
+    const seconds = await zone.watchSays('that it is a partition', ({ because = '' }) =>
+      /off at once/.test(because),
+    );
+    console.log(`a partition was noticed after ${seconds} s`);
+    await zone.watchSays('that Kubernetes misses them', ({ off }) =>
+      off.some((one) => one.witnesses?.includes('Kubernetes')),
+    );
+    await front().links(half, true);
+    await zone.watchSays('that all are back', ({ done, off }) => done.length === 1 && off.length === 0);
+  });
+
+  test('it is destroyed, and no history was long, no payload large', async (t) => {
+    ending.abort();
+    await callsOf('destroy', () => zone.destroy());
+    assert.deepEqual(await front().runningHollow(), []);
+    const client = await connectTemporal(loadContext('sandbox'));
+    t.after(() => client.connection.close());
+    const longest: Record<string, number> = {};
+    for await (const { type, workflowId, runId } of client.workflow.list()) {
+      const history = await client.workflow.getHandle(workflowId, runId).fetchHistory();
+      assert.doesNotThrow(() => mustBeSmall([history]), workflowId);
+      longest[type] = Math.max(longest[type] ?? 0, history.events?.length ?? 0);
+    }
+    console.log(`events of the longest run: ${JSON.stringify(longest)}`);
+    assert.ok('ZoneWatch' in longest);
+  });
+});

@@ -1,0 +1,116 @@
+/** A kubelet that runs nothing: it registers by its own certificate, renews its lease, and says of its pods that they are well. */
+import type { V1Pod } from '@kubernetes/client-node';
+import { once } from 'node:events';
+import { connect, type ClientHttp2Session } from 'node:http2';
+import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { JOINING_TAINT } from '../../../domain/resources/node-admission.ts';
+import { LOCAL_API } from '../../../domain/zone/configuration.ts';
+
+export interface HollowNode {
+  readonly name: string;
+  readonly instanceId: string;
+  readonly privateIp: string;
+  /** All its pods have the same. */
+  readonly podIp: string;
+  readonly tls: Readonly<Record<'ca' | 'cert' | 'key', string>>;
+}
+
+/** As kubelets do. */
+const RENEW_MS = 10_000;
+const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
+const ROOM = { cpu: '2', memory: '4Gi', pods: '110' };
+
+export class HollowKubelet {
+  /** What the last pod that has one was told to serve. */
+  nonce = '';
+  readonly #node: HollowNode;
+
+  constructor(node: HollowNode) {
+    this.#node = node;
+  }
+
+  /** Connects anew whenever something fails. */
+  async run(signal: AbortSignal): Promise<void> {
+    for (let isRegistered = false; !signal.aborted; await sleep(2_000 + Math.random() * 8_000)) {
+      const api = connect(LOCAL_API, this.#node.tls).on('error', () => undefined);
+      const end = () => api.destroy();
+      signal.addEventListener('abort', end);
+      try {
+        if (!isRegistered) await this.#register(api);
+        isRegistered = true;
+        await Promise.race([this.#beAlive(api), this.#keepPods(api)]);
+      } catch (error) {
+        if (error instanceof Refused) console.error(`${this.#node.name}: ${error.message}`);
+      } finally {
+        signal.removeEventListener('abort', end);
+        end();
+      }
+    }
+  }
+
+  async #register(api: ClientHttp2Session): Promise<void> {
+    const { name, instanceId, privateIp: address } = this.#node;
+    await send(api, 'POST', '/api/v1/nodes', {
+      metadata: { name, labels: { 'kubernetes.io/hostname': name, 'kubernetes.io/os': 'linux' } },
+      spec: {
+        providerID: `aws:///hollow/${instanceId}`,
+        taints: [{ key: JOINING_TAINT, effect: 'NoSchedule' }],
+      },
+      status: { capacity: ROOM, allocatable: ROOM, addresses: [{ type: 'InternalIP', address }] },
+    });
+    await send(api, 'POST', LEASES, {
+      metadata: { name },
+      spec: { holderIdentity: name, leaseDurationSeconds: 40 },
+    });
+  }
+
+  async #beAlive(api: ClientHttp2Session): Promise<never> {
+    const { name } = this.#node;
+    for (let round = 0; ; round++) {
+      const now = new Date().toISOString();
+      const conditions = [{ type: 'Ready', status: 'True', reason: 'KubeletReady', lastHeartbeatTime: now }];
+      if (round % 30 === 0)
+        await send(api, 'PATCH', `/api/v1/nodes/${name}/status`, { status: { conditions } });
+      await send(api, 'PATCH', `${LEASES}/${name}`, { spec: { renewTime: now.replace('Z', '000Z') } });
+      await sleep(RENEW_MS);
+    }
+  }
+
+  async #keepPods(api: ClientHttp2Session): Promise<void> {
+    const input = api.request({
+      ':path': `/api/v1/pods?watch=1&fieldSelector=spec.nodeName=${this.#node.name}`,
+    });
+    for await (const line of createInterface({ input: input.on('error', () => undefined) })) {
+      const { type, object } = JSON.parse(line) as { type: string; object: V1Pod };
+      if (type === 'ADDED' || type === 'MODIFIED') await this.#keep(api, object);
+    }
+  }
+
+  async #keep(api: ClientHttp2Session, { metadata = {}, spec, status }: V1Pod): Promise<void> {
+    const path = `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`;
+    if (metadata.deletionTimestamp) return send(api, 'DELETE', `${path}?gracePeriodSeconds=0`);
+    this.nonce = spec?.containers[0]?.env?.find(({ name }) => name === 'NONCE')?.value ?? this.nonce;
+    if (status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True')) return;
+    const conditions = ['ContainersReady', 'Ready'].map((type) => ({ type, status: 'True' }));
+    await send(api, 'PATCH', `${path}/status`, {
+      status: { phase: 'Running', podIP: this.#node.podIp, conditions },
+    });
+  }
+}
+
+class Refused extends Error {}
+
+/** What is there already, or no more, is no failure. */
+async function send(api: ClientHttp2Session, method: string, path: string, body?: object): Promise<void> {
+  const type = method === 'PATCH' ? 'application/strategic-merge-patch+json' : 'application/json';
+  const request = api
+    .request({ ':method': method, ':path': path, 'content-type': type })
+    .on('error', () => undefined);
+  if (body) request.end(JSON.stringify(body));
+  const [{ ':status': status }] = await once(request, 'response', { signal: AbortSignal.timeout(20_000) });
+  const said = await text(request);
+  if (status >= 300 && status !== 404 && status !== 409)
+    throw new Refused(`Cannot ${method} "${path}": ${said}`);
+}
