@@ -44,7 +44,7 @@ export class Access {
     const needs = await needsOf(call, this.#parts);
     const tagsMatter = JSON.stringify(await this.#policiesOf(identity.roleName)).includes('ResourceTag/');
     for (const need of needs) {
-      const tags = tagsMatter ? await resourceTags(this.#parts.read, need) : {};
+      const tags = tagsMatter ? await resourceTags(this.#parts, need) : {};
       await this.require(service, identity, [{ ...need, context: { ...need.context, ...tags } }]);
     }
   }

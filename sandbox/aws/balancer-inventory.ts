@@ -3,19 +3,19 @@ import { itemsOf, need } from './xml.ts';
 
 /** Load balancers and their target groups, which outlive them. */
 export async function listBalancers(emulator: Emulator) {
-  const ask = (action: string, params = {}) => emulator.ask('elasticloadbalancing', action, params);
+  const ask = (action: string) => emulator.ask('elasticloadbalancing', action);
   const found = [];
   for (const type of ['LoadBalancer', 'TargetGroup'])
     for (const one of itemsOf(await ask(`Describe${type}s`), `${type}s`)) {
       const id = need(one, `${type}Arn`);
-      const [described] = itemsOf(
-        await ask('DescribeTags', { 'ResourceArns.member.1': id }),
-        'TagDescriptions',
-      );
-      const tags = Object.fromEntries(
-        itemsOf(described, 'Tags').map((tag) => [need(tag, 'Key'), need(tag, 'Value')]),
-      );
+      const tags = await balancerTags(emulator, id);
       found.push({ kind: type.toLowerCase(), id, name: need(one, `${type}Name`), tags });
     }
   return found;
+}
+
+export async function balancerTags(emulator: Emulator, arn: string): Promise<Record<string, string>> {
+  const found = await emulator.ask('elasticloadbalancing', 'DescribeTags', { 'ResourceArns.member.1': arn });
+  const tags = itemsOf(itemsOf(found, 'TagDescriptions')[0], 'Tags');
+  return Object.fromEntries(tags.map((tag) => [need(tag, 'Key'), need(tag, 'Value')]));
 }

@@ -51,7 +51,7 @@ export class Balancers {
     });
     const interfaceId = need(objectOf(card, 'networkInterface'), 'networkInterfaceId');
     const publicIp = await freeElasticAddress(world);
-    world.mirror.guests.set(interfaceId, { instanceId: arn, publicIp });
+    world.mirror.guests.set(interfaceId, { instanceId: arn, publicIp, isOpen: groups.length === 0 });
     world.route53.store.balancers.set(dnsName, publicIp);
     await world.mirror.apply(['networkInterfaceSet']);
     const node = this.#start(world.network.machineNamespace(interfaceId));
@@ -88,9 +88,14 @@ export class Balancers {
       .map(([address, until]) => ({
         address,
         state:
-          until < Infinity ? 'draining' : (served?.node.stateOf(`${address}:${served.port}`) ?? 'unused'),
+          until < Infinity
+            ? 'draining'
+            : (served?.node.stateOf(`${this.#hostOf(address)}:${served.port}`) ?? 'unused'),
       }));
   }
+
+  /** A target is an address, or the id of an instance. */
+  #hostOf = (target: string): string => this.#world.instances.get(target)?.privateIp ?? target;
 
   /** Tells the nodes what the records say now. */
   async follow(): Promise<void> {
@@ -106,8 +111,9 @@ export class Balancers {
         this.#served.set(arn, { node, port });
         return {
           port,
+          targetPort: Number(group['Port'] ?? port),
           targets: this.healthOf(arn).flatMap(({ address, state }) =>
-            state === 'draining' ? [] : [address],
+            state === 'draining' ? [] : [this.#hostOf(address)],
           ),
           healthPath: group['HealthCheckProtocol'] === 'HTTPS' ? textOf(group, 'HealthCheckPath') : undefined,
           intervalSeconds: Number(group['HealthCheckIntervalSeconds']),

@@ -62,12 +62,12 @@ function tagged(call: Call, account: Account): Need[] {
   }));
 }
 
-const tagContext = (params: URLSearchParams): Context => keysAndTags([...params]);
+export const tagContext = (params: URLSearchParams): Context => keysAndTags([...params]);
 
 /** From `…Tag.1.Key`, `…Tag.1.Value`, whatever stands before. */
 function keysAndTags(pairs: readonly (readonly [string, string])[]): Context {
   const values = new Map(pairs);
-  const keys = pairs.filter(([name]) => /(^|\.)Tag\.\d+\.Key$/.test(name));
+  const keys = pairs.filter(([name]) => /(^|\.)Tag(s\.member)?\.\d+\.Key$/.test(name));
   if (keys.length === 0) return {};
   const tags = keys.map(([name, key]) => [
     `aws:RequestTag/${key}`,

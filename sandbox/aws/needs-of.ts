@@ -3,7 +3,7 @@
  * https://docs.aws.amazon.com/service-authorization/latest/reference/
  */
 import type { Call } from './call.ts';
-import { ec2Needs } from './ec2-needs.ts';
+import { ec2Needs, tagContext } from './ec2-needs.ts';
 import { iamNeeds } from './iam-needs.ts';
 import { kmsNeeds } from './kms-needs.ts';
 import type { Account, Need } from './need.ts';
@@ -14,10 +14,19 @@ export async function needsOf(call: Call, account: Account): Promise<Need[]> {
   if (call.service === 'iam') return iamNeeds(call, account);
   if (call.service === 'kms') return kmsNeeds(call, account);
   const action = `${call.service}:${call.action}`;
-  if (call.service === 'elasticloadbalancing') return [{ action, resource: balancedBy(call, account) }];
+  if (call.service === 'elasticloadbalancing') return balancingNeeds(call, account);
   if (call.service !== 'route53') return [{ action, resource: call.params.get('RoleArn') ?? '*' }];
   const [, type, id] = /\/(hostedzone|change|healthcheck)\/([^/]+)/.exec(call.path) ?? [];
   return [{ action, resource: type === undefined ? '*' : `arn:aws:route53:::${type}/${id}` }];
+}
+
+/** Who tags what is made needs leave for both. */
+function balancingNeeds(call: Call, account: Account): Need[] {
+  const [resource, context] = [balancedBy(call, account), tagContext(call.params)];
+  const own = { action: `elasticloadbalancing:${call.action}`, resource, context };
+  if (!call.action.startsWith('Create') || !('aws:TagKeys' in context)) return [own];
+  const creating = { ...context, 'elasticloadbalancing:CreateAction': call.action };
+  return [own, { action: 'elasticloadbalancing:AddTags', resource, context: creating }];
 }
 
 /** https://docs.aws.amazon.com/service-authorization/latest/reference/list_awselasticloadbalancingv2.html */

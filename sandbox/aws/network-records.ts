@@ -39,7 +39,7 @@ export interface NatState {
 export type PublicIpOf = (instanceId: string) => string | undefined;
 
 /** What has an interface and is no instance, by the id of that. */
-export type Guests = Map<string, Pick<InterfaceModel, 'instanceId' | 'publicIp' | 'outside'>>;
+export type Guests = Map<string, Pick<InterfaceModel, 'instanceId' | 'publicIp' | 'outside' | 'isOpen'>>;
 
 export function modelOf(
   records: Readonly<NetworkRecords>,

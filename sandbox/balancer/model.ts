@@ -1,6 +1,7 @@
 /** The node of a network load balancer: what it is told, and what it tells. */
 export interface BalancedPort {
   readonly port: number;
+  readonly targetPort: number;
   readonly targets: readonly string[];
   /** Asked for by HTTPS; without it whoever takes a connection is healthy. */
   readonly healthPath?: string | undefined;

@@ -14,7 +14,10 @@ import type { BalancedPort, TargetState } from './model.ts';
 const CHECK_MS = 4_000;
 const servers = new Map<number, Server>();
 /** By `address:port`. */
-const targets = new Map<string, { readonly host: string; readonly port: number; state: TargetState }>();
+const targets = new Map<
+  string,
+  { readonly host: string; readonly port: number; readonly targetPort: number; state: TargetState }
+>();
 
 process.on('disconnect', () => process.exit());
 process.on('message', (ports: readonly BalancedPort[]) => {
@@ -42,13 +45,14 @@ function pass(client: Socket): void {
   const healthy = all.filter(({ state }) => state === 'healthy');
   const choices = healthy.length > 0 ? healthy : all;
   if (choices.length === 0) return void client.resetAndDestroy();
-  const target = connect({ ...choices[randomInt(choices.length)]!, allowHalfOpen: true });
+  const { host, targetPort: port } = choices[randomInt(choices.length)]!;
+  const target = connect({ host, port, allowHalfOpen: true });
   pipeline(client, target, client, () => undefined);
 }
 
 async function keepChecking(host: string, checked: BalancedPort): Promise<void> {
-  const { port, intervalSeconds, threshold } = checked;
-  const [name, target] = [`${host}:${port}`, { host, port, state: 'initial' as TargetState }];
+  const { port, targetPort, intervalSeconds, threshold } = checked;
+  const [name, target] = [`${host}:${port}`, { host, port, targetPort, state: 'initial' as TargetState }];
   targets.set(name, target);
   for (let against = 0; targets.get(name) === target;) {
     const next = sleep(intervalSeconds * 1_000);
@@ -61,7 +65,7 @@ async function keepChecking(host: string, checked: BalancedPort): Promise<void> 
   }
 }
 
-async function answers(host: string, { port, healthPath: path }: BalancedPort): Promise<boolean> {
+async function answers(host: string, { targetPort: port, healthPath: path }: BalancedPort): Promise<boolean> {
   const signal = AbortSignal.timeout(CHECK_MS);
   const asked =
     path === undefined

@@ -24,7 +24,7 @@ export interface Machines {
   powerCut(instanceId: string): Promise<void>;
   /** Removes the disk, mounts, cgroups and namespaces of a machine that does not run. Succeeds on nothing. */
   remove(instanceId: string): Promise<void>;
-  readonly volumes: Pick<Volumes, 'attach' | 'remove'>;
+  readonly volumes: Pick<Volumes, 'attach' | 'detach' | 'remove'>;
   /** What the machine wrote to its console since its last boot, at most the last 64 KiB as EC2 keeps it. */
   console(instanceId: string): Promise<string>;
   /** Freezes a stopped machine's own layer into `folder`, without copying; the machine can no longer boot. */

@@ -84,6 +84,18 @@ export class Volumes {
     this.#attached.set(instanceId, attached);
   }
 
+  /** Of several only the last: the names of the others are their places. */
+  async detach(id: string): Promise<void> {
+    const [instanceId, all] = [...this.#attached].findLast(([, some]) => some.at(-1)?.id === id) ?? [];
+    if (instanceId === undefined || all === undefined)
+      throw new MachineError(`Cannot detach volume "${id}": expected the one that its machine got last`);
+    const init = this.#initOf(instanceId);
+    if (init !== undefined)
+      await rm(`/proc/${init}/root${deviceName(all.at(-1)!, all.length)}`, { force: true });
+    await closeVolume(this.#home, id);
+    this.#attached.set(instanceId, all.slice(0, -1));
+  }
+
   /** Devices of the computer that a machine boots with, each as `device:name`. */
   async open(instanceId: string): Promise<readonly string[]> {
     const devices: string[] = [];

@@ -71,6 +71,8 @@ export interface InterfaceModel {
   readonly metadataHopLimit: number;
   /** Of a host outside the VPC, whose way in this interface is: all that it sends comes from there. */
   readonly outside?: string;
+  /** Of a load balancer that was made without security groups: everything passes. */
+  readonly isOpen?: boolean;
 }
 
 export interface NatGatewayModel {

@@ -73,7 +73,11 @@ function renderInterface(direction: Direction, card: InterfaceModel, known: Read
   const jumps = card.securityGroupIds
     .filter((id) => known.has(id))
     .map((id) => `jump ${groupChain(direction, id)}`);
-  return declareChain(interfaceChain(direction, card.id), undefined, [...jumps, 'drop']);
+  const passes = direction === 'in' ? 'accept' : `goto ${ADMIT}`;
+  return declareChain(interfaceChain(direction, card.id), undefined, [
+    ...jumps,
+    card.isOpen ? passes : 'drop',
+  ]);
 }
 
 function renderAdmit(interfaces: readonly InterfaceModel[]): string {

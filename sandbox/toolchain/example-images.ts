@@ -2,19 +2,11 @@
  * Container images that `examples/services` name, made of Debian's packages: tests reach no registry. One archive, as
  * `docker save` writes it.
  */
-import { createHash } from 'node:crypto';
-import {
-  chmodSync,
-  copyFileSync,
-  mkdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, copyFileSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { starterOf, takeProgram } from './debian-program.ts';
 import { debootstrap, SUITE } from './mmdebstrap.ts';
+import { saveImages } from './save-images.ts';
 import type { Kitchen, Parcel, Tool } from './tool.ts';
 
 const PACKAGES = ['busybox-static', 'caddy', 'docker-registry', 'redis-server'];
@@ -35,7 +27,7 @@ const IMAGES = {
   'registry:2': { Entrypoint: ['docker-registry', 'serve'], Cmd: [REGISTRY_CONFIG] },
 } as const;
 
-async function makeLayer(folder: string, kitchen: Kitchen): Promise<string> {
+async function makeRoot(folder: string, kitchen: Kitchen): Promise<string> {
   const [debian, root] = [join(folder, 'debian'), join(folder, 'root')];
   await debootstrap('extract', PACKAGES, debian, kitchen);
   const bin = join(root, 'bin');
@@ -51,33 +43,14 @@ async function makeLayer(folder: string, kitchen: Kitchen): Promise<string> {
   writeFileSync(join(root, REGISTRY_CONFIG), REGISTRY);
   mkdirSync(join(root, 'tmp'));
   chmodSync(join(root, 'tmp'), 0o1777);
-  const layer = join(folder, 'layer.tar');
-  const plain = ['--sort=name', '--mtime=@0', '--owner=0', '--group=0', '--numeric-owner'];
-  await kitchen.run('tar', [...plain, '-C', root, '-cf', layer, '.']);
-  for (const used of [debian, root]) rmSync(used, { recursive: true });
-  return createHash('sha256').update(readFileSync(layer)).digest('hex');
+  rmSync(debian, { recursive: true });
+  return root;
 }
 
 const parcel: Parcel = {
   ...{ name: 'example-images', version: SUITE, seconds: 25, downloads: [] },
   ingredients: async () => [...PACKAGES, ...PROGRAMS, ...APPLETS, REGISTRY, JSON.stringify(IMAGES)],
-  make: async (folder, kitchen) => {
-    const digest = await makeLayer(folder, kitchen);
-    const manifest = Object.entries(IMAGES).map(([name, runs]) => {
-      const Config = `${name.replace(':', '-')}.json`;
-      const image = {
-        ...{ architecture: process.arch === 'x64' ? 'amd64' : 'arm64', os: 'linux' },
-        config: { Env: ['PATH=/bin'], ...runs },
-        rootfs: { type: 'layers', diff_ids: [`sha256:${digest}`] },
-      };
-      writeFileSync(join(folder, Config), JSON.stringify(image));
-      return { Config, RepoTags: [name], Layers: ['layer.tar'] };
-    });
-    writeFileSync(join(folder, 'manifest.json'), JSON.stringify(manifest));
-    const parts = ['manifest.json', 'layer.tar', ...manifest.map(({ Config }) => Config)];
-    await kitchen.run('tar', ['-C', folder, '-cf', join(folder, 'images.tar'), ...parts]);
-    for (const part of parts) rmSync(join(folder, part));
-  },
+  make: async (folder, kitchen) => saveImages(folder, await makeRoot(folder, kitchen), IMAGES, kitchen),
 };
 
 export const exampleImages: Tool = {

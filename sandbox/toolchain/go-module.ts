@@ -84,6 +84,9 @@ async function build(
   }
 }
 
+/** Where modules lie once they are downloaded, each as `<path>@<version>`. */
+export const moduleFolder = (): string => join(cacheRoot(), 'go', 'mod');
+
 /** GOPROXY and GOSUMDB stay the user's; go.sum verifies in any case. */
 const goEnvironment = (): Record<string, string> => ({
   CGO_ENABLED: '0',
@@ -93,6 +96,6 @@ const goEnvironment = (): Record<string, string> => ({
   GOFLAGS: '-modcacherw',
   GOWORK: 'off',
   GOTOOLCHAIN: 'local',
-  GOMODCACHE: join(cacheRoot(), 'go', 'mod'),
+  GOMODCACHE: moduleFolder(),
   GOCACHE: join(cacheRoot(), 'go', 'build'),
 });

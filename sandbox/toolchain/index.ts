@@ -1,4 +1,5 @@
 /** The pinned servers and files that the sandbox and the tests run on. */
+import { addOns } from './add-ons.ts';
 import { argoRollouts } from './argo-rollouts.ts';
 import { baseRoot } from './base-root.ts';
 import { chromium } from './chromium.ts';
@@ -94,6 +95,7 @@ export const TOOLS = {
   'example-images': exampleImages,
   skopeo,
   helm,
+  'add-ons': addOns,
   'argo-rollouts': argoRollouts,
 } as const satisfies Record<string, Tool>;
 

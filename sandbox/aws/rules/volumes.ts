@@ -46,9 +46,10 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return answer;
   },
 
-  DetachVolume: () => {
-    const message = 'The sandbox detaches a volume when its instance is terminated, and not before';
-    throw new AwsError('Unsupported', message);
+  DetachVolume: async (world, _busy, call, next) => {
+    const answer = await next(call);
+    await world.machines.volumes.detach(call.params.get('VolumeId') ?? '');
+    return answer;
   },
 
   DeleteVolume: async (world, _busy, call, next) => {
