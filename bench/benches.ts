@@ -12,6 +12,7 @@ import { roll } from './benches/roll.ts';
 import { sandbox } from './benches/sandbox.ts';
 import { start } from './benches/start.ts';
 import { temporal } from './benches/temporal.ts';
+import { watch } from './benches/watch.ts';
 import type { Bench } from './bench.ts';
 
 export const BENCHES: readonly Bench[] = [
@@ -20,6 +21,7 @@ export const BENCHES: readonly Bench[] = [
   boot,
   operations,
   production,
+  watch,
   roll,
   hollowRoll,
   largeRoll,

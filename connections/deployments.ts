@@ -1,5 +1,6 @@
 /** Versions of the workers that run workflows, as Temporal keeps them. An operation stays with the one it began with. */
 import { isGrpcServiceError, type Client } from '@temporalio/client';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 export const DEPLOYMENT = 'zonewright';
 
@@ -38,7 +39,15 @@ const NOT_FOUND = 5;
 /** Somebody else has changed the deployment, or no worker of the version is there. */
 const FAILED_PRECONDITION = 9;
 
+/** Just after a change the server may say for a moment that there is no such deployment: that counts when it is said twice. */
+const DENIED_MS = 300;
+
 export async function workerVersions(client: Client): Promise<WorkerVersions> {
+  const first = await describe(client);
+  return first.versions.length > 0 ? first : sleep(DENIED_MS).then(() => describe(client));
+}
+
+async function describe(client: Client): Promise<WorkerVersions> {
   const { namespace } = client.options;
   try {
     const answer = await client.workflowService.describeWorkerDeployment({

@@ -1,10 +1,11 @@
-import { DescribeSecurityGroupsCommand } from '@aws-sdk/client-ec2';
+import { DescribeSecurityGroupsCommand, type SecurityGroup } from '@aws-sdk/client-ec2';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { authorize, revoke, ruleKey, rulesOf, type Rule } from '../cloud/security-rules.ts';
 import { lacking } from '../cloud/tags.ts';
 import type { Effect } from '../frame/effect-types.ts';
+import { clusterTag } from '../../domain/zone/cloud-roles.ts';
 
 type Plan = PlanOf<'security-group-rules'>;
 
@@ -15,7 +16,7 @@ export function securityGroupRulesEffect({
   const rulesNow = async (groupId: string, signal: AbortSignal): Promise<Rule[]> => {
     const command = new DescribeSecurityGroupsCommand({ GroupIds: [groupId] });
     const group = (await orAbsent(ec2.send(command, { abortSignal: signal })))?.SecurityGroups?.[0];
-    return group ? rulesOf(group) : [];
+    return group ? rulesOf(group).filter((rule) => !isOfController(group, rule)) : [];
   };
   const authorizeMissing = async (plan: Plan, signal: AbortSignal) => {
     const there = new Set((await rulesNow(plan.groupId, signal)).map(ruleKey));
@@ -66,3 +67,8 @@ const plannedRules = (plan: Plan): Rule[] => [
   ...plan.ingress.map((rule) => ({ ...rule, direction: 'ingress' as const })),
   ...plan.egress.map((rule) => ({ ...rule, direction: 'egress' as const })),
 ];
+
+/** A cloud controller opens the ports of its load balancers in the group that it was given for that. */
+const isOfController = ({ Tags = [] }: SecurityGroup, { description = '' }: Rule): boolean =>
+  description.startsWith('kubernetes.io/rule/nlb/') &&
+  Tags.some(({ Key }) => Key?.startsWith(clusterTag('')));

@@ -12,6 +12,7 @@ import {
   inOrder,
   objectSchema,
   renderedKey,
+  withRole,
   type KubernetesObject,
   type RenderedResources,
   type ResourceSource,
@@ -56,7 +57,8 @@ async function read(source: ResourceSource, folder: string, helm: Helm): Promise
   const objects = documents
     .filter((document) => document !== null)
     .flatMap(itemsOf)
-    .map((document, at) => parse(objectSchema, document, `${where}, object ${at + 1}`));
+    .map((document, at) => parse(objectSchema, document, `${where}, object ${at + 1}`))
+    .map((object) => withRole(object, source.role));
   const issues = objects.flatMap(issuesOf);
   if (objects.length === 0)
     issues.push({ path: chart ? 'chart' : 'path', value: where, expected: 'at least one object' });

@@ -1,7 +1,7 @@
 /** What a zone's Kubernetes begins with: objects that are applied once the zone works, and waited for before it counts as up. */
 import { z } from 'zod';
 import { text } from './fields.ts';
-import { CLOUD_ROLES } from './cloud-roles.ts';
+import { CLOUD_ROLES, type CloudRole } from './cloud-roles.ts';
 
 const NAME = /^[a-z]([a-z0-9-]{0,51}[a-z0-9])?$/;
 
@@ -16,7 +16,7 @@ const source = z
     values: z.record(z.string(), z.json()).optional().meta({ description: 'Of the chart; nothing secret.' }),
     role: z.enum(CLOUD_ROLES).optional().meta({
       description:
-        'Workers may do in AWS what this controller needs; pods with "hostNetwork" have their credentials.',
+        'Workers may do in AWS what this controller needs. Its pods get "hostNetwork", and so their credentials.',
     }),
     namespace: text(NAME, 'the name of a namespace, e.g. "kube-system"')
       .default('default')
@@ -62,6 +62,21 @@ export const objectSchema = z.looseObject({
   ),
 });
 export type KubernetesObject = z.output<typeof objectSchema>;
+
+/** Which pods call AWS. Those of the EBS driver on each node do not, and have the same ports as its controller. */
+const CALLING: Readonly<Record<CloudRole, readonly string[]>> = {
+  'cloud-controller': ['DaemonSet', 'Deployment'],
+  'ebs-csi': ['Deployment'],
+};
+const workload = z.looseObject({ template: z.looseObject({ spec: z.looseObject({}) }) });
+
+/** Only what is in the network of its node reaches the credentials of that; the chart of the EBS driver has no value for it. */
+export function withRole(object: KubernetesObject, role: CloudRole | undefined): KubernetesObject {
+  const spec = workload.safeParse(object['spec']).data;
+  if (role === undefined || spec === undefined || !CALLING[role].includes(object.kind)) return object;
+  const pod = { ...spec.template.spec, hostNetwork: true };
+  return { ...object, spec: { ...spec, template: { ...spec.template, spec: pod } } };
+}
 
 /** What identifies one. */
 export interface ObjectRef {

@@ -164,6 +164,20 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
       }),
     },
     {
+      kind: 'load-balancer',
+      service: 'elasticloadbalancing',
+      action: 'CreateLoadBalancer',
+      plan: (n) => ({
+        name: `zw-${n}`,
+        vpcId: vpcId(),
+        subnetIds: [known['subnetId']],
+        securityGroupId: known['groupId'],
+        ports: [80],
+        targets: [],
+        showsClients: true,
+      }),
+    },
+    {
       kind: 'store-document',
       service: 's3',
       action: 'PutObject',

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
 import { dependenciesOf, layersOf } from '../../domain/plan.ts';
-import { planDestroy } from '../../domain/zone/destroy.ts';
+import { nextToGo, planDestroy } from '../../domain/zone/destroy.ts';
 import {
   aboutZone,
   machineNames,
@@ -186,4 +186,17 @@ test('planDestroy() ends all machines at the same time', () => {
   const { manifest = assert.fail() } = activeZone();
   const layers = planDestroy(manifest).filter((layer) => layer.some(({ kind }) => kind === 'instance'));
   assert.equal(layers.length, 1);
+});
+
+test('routes and what is inside a zone go along, and are forgotten once it is destroyed', () => {
+  let manifest = withState(activeZone().manifest ?? assert.fail(), 'destroying', AT);
+  for (let next = nextToGo(manifest); next.length > 0; next = nextToGo(manifest))
+    manifest = withoutMade(
+      manifest,
+      next.map(({ step }) => step),
+      AT,
+    );
+  const kindsIn = ({ made }: typeof manifest) => [...new Set(made.map(({ kind }) => kind))].toSorted();
+  assert.deepEqual(kindsIn(manifest), ['delegation-set', 'discovery-member', 'node-admission', 'route']);
+  assert.deepEqual(kindsIn(withState(manifest, 'destroyed', AT)), ['delegation-set']);
 });

@@ -76,3 +76,14 @@ test('a whole availability zone is asked about, however few machines it has', ()
   assert.match(because ?? '', /^all 3 machines of one availability zone/);
   assert.deepEqual(lost([1, 4, 7], MINUTE), { because, againMs: 4 * MINUTE });
 });
+
+test('of hundreds that are silent only some are named, and none is replaced', () => {
+  const ids = Array.from({ length: 500 }, (_, at) => `i-${at}`);
+  const names = Object.fromEntries(ids.map((id, at) => [id, `worker-${at}`]));
+  const silent = { Kubernetes: ids.slice(0, 100), border: ids.slice(90, 110) };
+  const found = troubled({ active: true, machines: 500, off: [], names }, { layers: [], silent });
+  assert.equal(found.length, 51);
+  const { replace, ask, because } = judged(stillOff([], { off: found }, before(HOUR)), 500);
+  assert.deepEqual([replace, ask?.machine], [undefined, 'worker-90']);
+  assert.match(because ?? '', /^more than 50 of 500 machines are off at once/);
+});

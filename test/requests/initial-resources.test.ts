@@ -70,3 +70,21 @@ test('the example can be applied', async () => {
   const [found] = await rendered([{ name: 'web', path: 'resources/team-web.yaml' }], EXAMPLES);
   assert.deepEqual(found?.kinds, { Namespace: 1, ResourceQuota: 1, LimitRange: 1, NetworkPolicy: 1 });
 });
+
+test('only pods that call AWS by a role are put into the network of their node', async () => {
+  const items = ['DaemonSet', 'Deployment'].map((kind) => ({
+    apiVersion: 'apps/v1',
+    kind,
+    metadata: { name: 'a' },
+    spec: { template: { spec: {} } },
+  }));
+  write('driver.json', JSON.stringify({ kind: 'List', items }));
+  const roles = [undefined, 'ebs-csi', 'cloud-controller'];
+  const all = await rendered(roles.map((role, at) => ({ name: `a${at}`, path: 'driver.json', role })));
+  const onHost = all.map(({ text }) =>
+    objectsIn(text)
+      .filter((one) => JSON.stringify(one).includes('"hostNetwork":true'))
+      .map(({ kind }) => kind),
+  );
+  assert.deepEqual(onHost, [[], ['Deployment'], ['DaemonSet', 'Deployment']]);
+});

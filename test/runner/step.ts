@@ -61,7 +61,16 @@ function capture(step: Step): Promise<{ code: number; output: string }> {
  */
 export async function toolchainStep(root: string, print: (text: string) => void): Promise<boolean> {
   const monitors = ['prometheus', 'alertmanager', 'alertmanager-templates', 'node-exporter'];
-  const rare = ['chromium', 'helm', 'kernel-root', 'official-containerd', 'qemu', ...monitors];
+  const rare = [
+    'add-ons',
+    'argo-rollouts',
+    'chromium',
+    'helm',
+    'kernel-root',
+    'official-containerd',
+    'qemu',
+    ...monitors,
+  ];
   const names = Object.keys(TOOLS).filter((name) => !rare.includes(name));
   const args = [join(root, 'clients/cli/main.ts'), 'toolchain', 'install', ...names];
   const { good } = await runStep({

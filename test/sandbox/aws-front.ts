@@ -77,6 +77,7 @@ export class MemoryMachines implements Machines {
   }
   readonly volumes: Machines['volumes'] = {
     attach: async (instanceId, { id, gib }) => void this.attached.push(`${id} ${gib} ${instanceId}`),
+    detach: async () => undefined,
     remove: async (volumeId) => void this.removed.push(volumeId),
   };
   async console(instanceId: string): Promise<string> {

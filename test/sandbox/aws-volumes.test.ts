@@ -62,7 +62,8 @@ test('a volume is attached in its time, to a running instance of its zone, and s
   const [attachment] = (await look(id)).Attachments!;
   assert.deepEqual([attachment?.State, attachment?.DeleteOnTermination], ['attached', false]);
   assert.equal(await refusal(ec2.send(new DeleteVolumeCommand({ VolumeId: id }))), 'VolumeInUse');
-  assert.equal(await refusal(ec2.send(new DetachVolumeCommand({ VolumeId: id }))), 'Unsupported');
+  await ec2.send(new DetachVolumeCommand({ VolumeId: id, InstanceId }));
+  assert.equal((await attach(id)).State, 'attaching');
   await ec2.send(new TerminateInstancesCommand({ InstanceIds: [InstanceId] }));
   await until(isIn('terminated'));
   assert.equal((await look(id)).State, 'available');

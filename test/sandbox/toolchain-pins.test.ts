@@ -90,8 +90,8 @@ test('whatever a zone runs is pinned for both architectures', async (t) => {
 
 test('what takes long to build is taken from its official release where that can be reached', () => {
   for (const { name, seconds, goModule, downloads } of parcels) {
-    // Nobody waits for what a bench alone compares with.
-    if (seconds < 60 || process.arch !== 'x64' || name === 'argo-rollouts') continue;
+    // Nobody waits for what a bench alone compares with, or the gate alone runs.
+    if (seconds < 60 || process.arch !== 'x64' || ['argo-rollouts', 'add-ons'].includes(name)) continue;
     assert.equal(downloads.length > 0, goModule !== undefined, name);
   }
 });

@@ -7,7 +7,7 @@ import { connectTemporal } from '../../connections/temporal.ts';
 import { drawPoints } from '../operations/harness/kills.ts';
 import { machinesOf } from '../system/machines.ts';
 import { good, until } from '../system/person.ts';
-import { MISHAPS, type Machines } from './mishaps.ts';
+import { MISHAPS, reached, type Machines } from './mishaps.ts';
 import { OwnZone } from './own-zone.ts';
 
 suite('in the middle of an operation', { timeout: 4_800_000 }, () => {
@@ -36,24 +36,12 @@ suite('in the middle of an operation', { timeout: 4_800_000 }, () => {
     { type: 'NodeRemove', command: ['node', 'remove', zone.name, 'worker-1', '--yes'], by: 80, running: 3 },
   ];
 
-  /** The operation of a type that is at work, once its history has so many events. */
-  async function reached(type: string, event: number) {
-    const query = `WorkflowType = '${type}' AND ExecutionStatus = 'Running'`;
-    const find = async () => {
-      for await (const found of client.workflow.list({ query })) return found;
-      return assert.fail('none is at work');
-    };
-    const handle = client.workflow.getHandle((await until(`${type} to begin`, 120, find, 50)).workflowId);
-    await until(`event ${event}`, 300, async () => (await handle.describe()).historyLength >= event, 50);
-    return handle;
-  }
-
   for (const [mishap, happen] of Object.entries(MISHAPS))
     for (const { type, command, by, running } of OPERATIONS)
       test(`${type}: ${mishap}`, async (t) => {
         const [event = by] = drawPoints(t.name, 1, 15, by);
         const disturb = async () => {
-          const handle = await reached(type, event);
+          const handle = await reached(client, type, event);
           const since = new Date();
           await happen(machines);
           await until('Temporal to answer', 120, () => handle.describe());

@@ -1,4 +1,5 @@
 /** What may happen to a zone of one machine in each role, and to all around it. Each is over, or mends itself, when it returns. */
+import type { Client } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from '../../sandbox/network/commands.ts';
@@ -76,4 +77,16 @@ function setClock(border: Machine, aheadMs: number): Promise<unknown> {
     printf '[Service]\\nEnvironment=NODE_OPTIONS=--require=/run/clock.cjs\\n' >/run/systemd/system/${unit}.d/clock.conf
     systemctl daemon-reload; systemctl restart ${unit}`;
   return inside(border, 'sh', '-ec', script, clock);
+}
+
+/** The operation of a type that is at work, once its history has so many events. */
+export async function reached(client: Client, type: string, event: number) {
+  const query = `WorkflowType = '${type}' AND ExecutionStatus = 'Running'`;
+  const find = async () => {
+    for await (const found of client.workflow.list({ query })) return found;
+    return assert.fail('none is at work');
+  };
+  const handle = client.workflow.getHandle((await until(`${type} to begin`, 120, find, 50)).workflowId);
+  await until(`event ${event}`, 300, async () => (await handle.describe()).historyLength >= event, 50);
+  return handle;
 }

@@ -27,7 +27,7 @@ suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_00
       api: { by: 'load-balancer', from: ['198.18.0.0/15'] },
       workers: [{ instanceType: 't3.medium', count: 1, labels: { 'example.com/pool': 'old' } }, database],
       tags: { team: 'platform', project: 'one', 'cost center': '7' },
-      resources: [{ name: 'hello', chart, values: { greeting: 'good day' }, role: 'ebs-csi' }],
+      resources: [{ name: 'hello', chart, values: { greeting: 'good day' } }],
     }),
   );
   after(async () => {

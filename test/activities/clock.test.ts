@@ -1,0 +1,39 @@
+/** A worker whose clock is wrong waits as long as any other. */
+import { MockActivityEnvironment } from '@temporalio/testing';
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ageMs } from '../../activities/frame/clock.ts';
+import { createOnce } from '../../activities/frame/create-effect.ts';
+import { removeAll } from '../../activities/frame/remove-effect.ts';
+import { someOwner } from './run-effect.ts';
+
+const settings = { consistencyWindowMs: 60_000, pollMs: 1 };
+const input = { owner: someOwner(), plan: { cidr: '10.0.0.0/16' } };
+
+/** What an earlier attempt has asked for is seen at the third look. */
+function lateVpc() {
+  let looks = 0;
+  const found = { ref: { id: 'vpc-first' }, owned: true, attempt: 1, mismatch: [] };
+  return {
+    describe: async () => (++looks < 3 ? [] : [found]),
+    create: async () => ({ id: 'vpc-second' }),
+  } as never;
+}
+
+for (const aheadMs of [240_000, -240_000])
+  test(`with a clock that is ${aheadMs / 1_000} s ahead of Temporal's, nothing is made twice or left behind`, async () => {
+    const now = Date.now() - aheadMs;
+    const attempt = new MockActivityEnvironment({
+      attempt: 2,
+      scheduledTimestampMs: now - 5_000,
+      currentAttemptScheduledTimestampMs: now,
+    });
+    await attempt.run(async () => {
+      assert.ok(ageMs() >= 5_000 && ageMs() < 60_000, String(ageMs()));
+      assert.equal((await createOnce('vpc', lateVpc(), settings, input, input.plan)).id, 'vpc-first');
+      await assert.rejects(
+        removeAll('vpc', lateVpc(), settings, { ...input, mayAppear: true }, input.plan),
+        /can no longer appear/,
+      );
+    });
+  });
