@@ -22,6 +22,8 @@ const RENEW_MS = 10_000;
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
 const ROOM = { cpu: '2', memory: '4Gi', pods: '110' };
 
+const microTime = (): string => new Date().toISOString().replace('Z', '000Z');
+
 export class HollowKubelet {
   /** What the last pod that has one was told to serve. */
   nonce = '';
@@ -62,18 +64,19 @@ export class HollowKubelet {
     });
     await send(api, 'POST', LEASES, {
       metadata: { name },
-      spec: { holderIdentity: name, leaseDurationSeconds: 40 },
+      spec: { holderIdentity: name, leaseDurationSeconds: 40, renewTime: microTime() },
     });
   }
 
   async #beAlive(api: ClientHttp2Session): Promise<never> {
     const { name } = this.#node;
     for (let round = 0; ; round++) {
-      const now = new Date().toISOString();
-      const conditions = [{ type: 'Ready', status: 'True', reason: 'KubeletReady', lastHeartbeatTime: now }];
+      const conditions = [
+        { type: 'Ready', status: 'True', reason: 'KubeletReady', lastHeartbeatTime: new Date() },
+      ];
       if (round % 30 === 0)
         await send(api, 'PATCH', `/api/v1/nodes/${name}/status`, { status: { conditions } });
-      await send(api, 'PATCH', `${LEASES}/${name}`, { spec: { renewTime: now.replace('Z', '000Z') } });
+      await send(api, 'PATCH', `${LEASES}/${name}`, { spec: { renewTime: microTime() } });
       await sleep(RENEW_MS);
     }
   }
@@ -111,6 +114,6 @@ async function send(api: ClientHttp2Session, method: string, path: string, body?
   if (body) request.end(JSON.stringify(body));
   const [{ ':status': status }] = await once(request, 'response', { signal: AbortSignal.timeout(20_000) });
   const said = await text(request);
-  if (status >= 300 && status !== 404 && status !== 409)
+  if (status >= 300 && status !== (method === 'POST' ? 409 : 404))
     throw new Refused(`Cannot ${method} "${path}": ${said}`);
 }
