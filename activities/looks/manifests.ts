@@ -13,6 +13,7 @@ import type { Clients } from '../cloud/clients.ts';
 import { mustReadManifest, readManifest } from '../cloud/manifests.ts';
 import { mustBeWritable, type ObjectName } from '../cloud/objects.ts';
 import { asActivity } from '../frame/failures.ts';
+import { workerInstances } from '../../domain/zone/pools.ts';
 
 /** What operations need of a zone's manifest; never the whole, which a history could not carry. */
 export const manifestLooks = ({ s3 }: Pick<Clients, 's3'>) => {
@@ -32,6 +33,11 @@ export const manifestLooks = ({ s3 }: Pick<Clients, 's3'>) => {
     /** What operations on the zone plan from. */
     'manifest.about': asActivity('read the manifest', async (name: ObjectName): Promise<ZoneAbout> =>
       aboutZone((await mustRead(name)).manifest),
+    ),
+
+    /** Ids of the instances of all workers, by their machines. */
+    'manifest.workers': asActivity('read the manifest', async (name: ObjectName) =>
+      workerInstances((await mustRead(name)).manifest),
     ),
 
     /** Some parts of a zone; never all of them, which a history could not carry. */

@@ -90,3 +90,12 @@ const planOfInstance = ({ made }: ZoneManifest, machine: string) =>
 
 export const instanceOf = ({ made }: ZoneManifest, machine: string): string | undefined =>
   refsOf(made).get(instanceStep(machine))?.id;
+
+/** Ids of the instances of all workers that have one, by their machines. */
+export const workerInstances = ({ made }: ZoneManifest): Record<string, string> =>
+  Object.fromEntries(
+    made.flatMap(({ step, ref }) => {
+      const machine = /^machines\/(worker-\d+)\/instance$/.exec(step)?.[1];
+      return machine === undefined || ref === undefined ? [] : [[machine, ref.id]];
+    }),
+  );

@@ -106,7 +106,7 @@ suite('in a large zone', () => {
     const named = (machine: string) => ({ machine, instanceId: world.idOf(`machines/${machine}/instance`) });
     await run('ApplyServices', world, { services: servicesText(wanted).digest });
     await run('NodeJoin', world, { role: 'worker', machine: 'worker-500' });
-    await run('LabelNode', world, { ...named('worker-1'), labels: { 'example.com/rack': 'a' } });
+    await run('LabelNode', world, { machine: 'worker-1', labels: { 'example.com/rack': 'a' } });
     await run('NodeReplace', world, named('worker-2'));
     await run('NodeRemove', world, named('worker-3'));
   });

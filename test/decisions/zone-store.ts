@@ -18,6 +18,7 @@ import {
 import type { ZonePlan } from '../../domain/zone/plan.ts';
 import type { Answers } from './asked.ts';
 import type { World } from './world.ts';
+import { workerInstances } from '../../domain/zone/pools.ts';
 
 export const manifestOf = ({ manifest }: World): ZoneManifest => {
   if (manifest) return manifest;
@@ -71,6 +72,7 @@ export const zoneStore: Pick<Answers, OfManifest> = {
       return state === undefined ? less : withState(less, state, at);
     }),
   'manifest.about': (_name, world) => aboutZone(manifestOf(world)),
+  'manifest.workers': (_name, world) => workerInstances(manifestOf(world)),
   'manifest.parts': (wanted, world) => partsOf(manifestOf(world), wanted),
   'manifest.summary': (_name, world) => {
     const manifest = manifestOf(world);

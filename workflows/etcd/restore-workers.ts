@@ -5,9 +5,8 @@
 import { isHost } from '../../domain/hosts.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { nodeAdmission } from '../../domain/resources/node-admission.ts';
-import { machineNamed } from '../../domain/zone/machine-names.ts';
-import { admissionStep, instanceStep } from '../../domain/zone/machine-steps.ts';
-import { manifestKey, refsOf } from '../../domain/zone/manifest.ts';
+import { admissionStep } from '../../domain/zone/machine-steps.ts';
+import { manifestKey } from '../../domain/zone/manifest.ts';
 import type { Operation } from '../frame/operation.ts';
 import { partsOfSteps } from '../manifest/parts.ts';
 import { catchUp } from './catch-up.ts';
@@ -53,13 +52,8 @@ const idsOf = (workers: readonly Worker[]): string[] => workers.map(({ instanceI
 
 async function workersOf(operation: Operation, place: Place): Promise<Worker[]> {
   const name = { bucket: place.bucket, key: manifestKey(place.zone) };
-  const { machines } = await operation.look('manifest.about', name, 'reading the manifest');
-  const workers = machines.filter((machine) => machineNamed(machine)?.role === 'worker');
-  const refs = refsOf(await partsOfSteps(operation, place, workers.map(instanceStep), 'reading its workers'));
-  return workers.flatMap((machine) => {
-    const instanceId = refs.get(instanceStep(machine))?.id;
-    return instanceId === undefined ? [] : [{ machine, instanceId }];
-  });
+  const found = await operation.look('manifest.workers', name, 'reading its workers');
+  return Object.entries(found).map(([machine, instanceId]) => ({ machine, instanceId }));
 }
 
 async function register(
