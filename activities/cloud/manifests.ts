@@ -2,7 +2,7 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { parseStored } from '../../domain/stored.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/manifest.ts';
-import { readObject, type ObjectName } from './objects.ts';
+import { GROWING_BYTES, readObject, type ObjectName } from './objects.ts';
 
 export interface StoredManifest {
   readonly manifest: ZoneManifest;
@@ -14,7 +14,7 @@ export async function readManifest(
   name: ObjectName,
   signal: AbortSignal,
 ): Promise<StoredManifest | undefined> {
-  const object = await readObject(s3, name, signal);
+  const object = await readObject(s3, name, signal, GROWING_BYTES);
   if (!object) return undefined;
   const manifest = parseStored(zoneManifestSchema, JSON.parse(object.text), `manifest "${name.key}"`);
   return { manifest, etag: object.etag };

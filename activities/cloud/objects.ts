@@ -47,6 +47,9 @@ export const ownsObject = (owner: Owner, object: Pick<StoredObject, 'tags'>): bo
   ownsByTags(owner, object.tags);
 export const attemptOfObject = (object: Pick<StoredObject, 'tags'>): number => attemptOf(object.tags);
 
+/** Of what grows with a zone and no machine can write: manifests and plans have some 8 KB for each worker. */
+export const GROWING_BYTES = 64 * 1_048_576;
+
 /**
  * A small object as text, `undefined` when there is none.
  *

@@ -6,7 +6,7 @@ import type { StoredText } from '../../domain/resources/instance.ts';
 import { pageKey, type PageName } from '../../domain/kept-text.ts';
 import { planKey } from '../../domain/stored-plan.ts';
 import { isAlreadyThere } from './cloud-errors.ts';
-import { putObject, readObject } from './objects.ts';
+import { GROWING_BYTES, putObject, readObject } from './objects.ts';
 
 /** Where plans are kept, and other texts of operations. */
 export interface PlanStore {
@@ -16,12 +16,9 @@ export interface PlanStore {
   readonly write: (key: string, text: string, signal: AbortSignal) => Promise<boolean>;
 }
 
-/** Plans grow with the zone: some 5 KB for each machine. */
-const MAX_BYTES = 64 * 1_048_576;
-
 export const planStore = (s3: S3Client, bucket: string): PlanStore => ({
   bucket,
-  read: async (key, signal) => (await readObject(s3, { bucket, key }, signal, MAX_BYTES))?.text,
+  read: async (key, signal) => (await readObject(s3, { bucket, key }, signal, GROWING_BYTES))?.text,
   write: async (key, text, signal) => {
     try {
       await putObject(s3, { bucket, key }, text, { ifNew: true }, { signal });

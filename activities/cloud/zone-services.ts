@@ -12,7 +12,7 @@ import { groundOf, type ServicesGround } from '../../domain/services/ground.ts';
 import { servicesKey, servicesSchema, type ServicesSpec } from '../../domain/services/spec.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import { mustReadManifest } from './manifests.ts';
-import { readObject } from './objects.ts';
+import { GROWING_BYTES, readObject } from './objects.ts';
 
 export interface ServicesName {
   readonly bucket: string;
@@ -28,7 +28,7 @@ export interface StoredServices {
 export async function readZoneServices(s3: S3Client, { bucket, zone }: ServicesName, signal: AbortSignal) {
   const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
   const key = servicesRecordKey(zone);
-  const found = await readObject(s3, { bucket, key }, signal);
+  const found = await readObject(s3, { bucket, key }, signal, GROWING_BYTES);
   const stored: StoredServices | undefined = found && {
     record: parseStored(servicesRecordSchema, JSON.parse(found.text), `record "${key}"`),
     etag: found.etag,
@@ -47,9 +47,6 @@ export async function readActiveGround(
   throw new ZonewrightError('Conflict', `Cannot change services of "${name.zone}": it is ${manifest.state}`);
 }
 
-/** Services of any zone: a few kilobytes each. */
-const MAX_BYTES = 16 * 1_048_576;
-
 /** Services that somebody has sent, as they are to be. */
 export async function mustReadServices(
   s3: S3Client,
@@ -57,7 +54,7 @@ export async function mustReadServices(
   signal: AbortSignal,
 ): Promise<ServicesSpec> {
   const key = servicesKey(services);
-  const found = await readObject(s3, { bucket, key }, signal, MAX_BYTES);
+  const found = await readObject(s3, { bucket, key }, signal, GROWING_BYTES);
   if (found !== undefined && sha256Hex(found.text) === services)
     return parse(servicesSchema, JSON.parse(found.text), `"${key}"`);
   const what = found === undefined ? 'there are none' : 'they are not what their name says';

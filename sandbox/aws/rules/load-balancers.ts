@@ -60,7 +60,7 @@ async function change(world: World, balancers: Balancers, call: Call, next: Next
 
 async function create(world: World, balancers: Balancers, call: Call, next: Next): Promise<Answer> {
   const { params } = call;
-  const [subnetId = ''] = listOf(params, 'Subnets.member');
+  const [subnetId = params.get('SubnetMappings.member.1.SubnetId') ?? ''] = listOf(params, 'Subnets.member');
   const all = await balancers.list('DescribeLoadBalancers', 'LoadBalancers');
   if (all.some((one) => one['LoadBalancerName'] === params.get('Name')))
     throw new AwsError('DuplicateLoadBalancerName', 'A load balancer with the same name exists');
