@@ -43,6 +43,7 @@ const ACTIONS: Readonly<Record<CloudRole, Record<'reads' | 'makes' | 'owns' | 'u
     reads: ec2(
       'DescribeInstances',
       'DescribeAvailabilityZones',
+      'DescribeInstanceTypes',
       'DescribeVolumes',
       'DescribeVolumesModifications',
     ),

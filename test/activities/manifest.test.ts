@@ -6,7 +6,7 @@ import { putObject } from '../../activities/cloud/objects.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import { activeZone, withWorkers } from '../decisions/zones.ts';
 import { startCloud } from './emulator.ts';
-import { inActivity } from './run-effect.ts';
+import { inActivity, untilSettled } from './run-effect.ts';
 
 const { signal } = new AbortController();
 
@@ -21,7 +21,9 @@ test('two workers write in turn to a manifest of more than a megabyte, and neith
   const [one, other] = [manifestActs(cloud.clients), manifestActs(cloud.clients)];
   const change = { ...name, operation: 'ours', at: first.createdAt };
   const forget = (worker: typeof one, slot: number) =>
-    inActivity(() => worker['manifest.forget']({ ...change, steps: [`machines/worker-${slot}/instance`] }));
+    untilSettled(() =>
+      inActivity(() => worker['manifest.forget']({ ...change, steps: [`machines/worker-${slot}/instance`] })),
+    );
   for (const [slot, worker] of [one, one, other, one].entries()) await forget(worker, slot);
   await inActivity(() => other['manifest.hold']({ ...change, operation: 'theirs', state: 'active' }));
   await assert.rejects(forget(one, 4), /by operation "theirs"/);

@@ -156,5 +156,13 @@ suite('a zone with policies, metrics, a cloud controller and EBS', { timeout: 3_
     assert.deepEqual(await madeByCluster(), ['loadbalancer', 'targetgroup', 'volume']);
     await zone.destroy();
     assert.deepEqual(await madeByCluster(), []);
+    const calls = (await front().calls()).filter(
+      ({ identity, service }) => service !== 's3' && identity?.endsWith(worker.id),
+    );
+    assert.deepEqual(
+      calls.filter(({ status }) => status === 403),
+      [],
+      'their roles lack nothing',
+    );
   });
 });
