@@ -16,7 +16,12 @@ type Plan = PlanOf<'route'>;
 /** A table has one route for a destination: table and destination are its natural name. */
 export const routeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'route'>> => ({
   async describe(plan, context) {
-    const command = new DescribeRouteTablesCommand({ RouteTableIds: [plan.routeTableId] });
+    // A table may have a thousand routes: it is sent only where it has this one.
+    const only = { Filters: [{ Name: 'route.destination-cidr-block', Values: [plan.destination] }] };
+    const command = new DescribeRouteTablesCommand({
+      RouteTableIds: [plan.routeTableId],
+      ...(context.survey ? {} : only),
+    });
     const answer = await surveyed(context, plan.routeTableId, () =>
       orAbsent(ec2.send(command, { abortSignal: context.signal })),
     );

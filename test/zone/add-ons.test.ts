@@ -159,10 +159,8 @@ suite('a zone with policies, metrics, a cloud controller and EBS', { timeout: 3_
     const calls = (await front().calls()).filter(
       ({ identity, service }) => service !== 's3' && identity?.endsWith(worker.id),
     );
-    assert.deepEqual(
-      calls.filter(({ status }) => status === 403),
-      [],
-      'their roles lack nothing',
-    );
+    const refused = calls.filter(({ status }) => status === 403).map(({ action }) => action);
+    // A dry run without the zone's tag, by which the driver would learn limits that it also has a table of.
+    assert.deepEqual(refused, ['CreateVolume']);
   });
 });
