@@ -18,6 +18,7 @@ export interface ScratchSettings {
 export class SnapshotRefused extends Error {}
 
 const PREFIX = 'proof-';
+const ENDING_MS = 15_000;
 
 /**
  * Lends a folder of its own, gone afterwards; of a process that was killed the next call removes what is left.
@@ -104,7 +105,14 @@ export async function withRestored<T>(
     await writeFile(join(own, 'etcd.pid'), String(etcd.pid));
     const client = await started(etcd, socket, mostMs, signal);
     try {
-      return await body(client);
+      const found = await body(client);
+      // One that was told to end stops answering before it has.
+      await client
+        .get('/')
+        .exec()
+        .catch(() => Promise.race([etcd.ended, sleep(ENDING_MS, 0, { ref: false })]));
+      etcd.mustBeUndisturbed();
+      return found;
     } finally {
       client.close();
     }
@@ -121,6 +129,7 @@ async function restore(etcdutl: string, args: readonly string[], signal: AbortSi
     const code = await program.ended;
     signal.throwIfAborted();
     if (code === 0) return;
+    program.mustBeUndisturbed();
     const words = program.lastWords();
     if (/no space left/i.test(words)) throw new ZonewrightError('GateFailed', `Cannot restore: ${words}`);
     throw new SnapshotRefused(`etcdutl refuses it: ${words}`);
@@ -134,6 +143,7 @@ async function started(etcd: Program, socket: string, mostMs: number, signal: Ab
   let problem = '';
   while (Date.now() < deadline) {
     signal.throwIfAborted();
+    etcd.mustBeUndisturbed();
     if (etcd.hasEnded) throw new SnapshotRefused(`etcd does not start on it: ${etcd.lastWords()}`);
     // A client that has failed thrice waits five seconds: each look has one of its own.
     const client = connectSocket(socket);

@@ -74,4 +74,9 @@ async function lifeOfZone(state: SandboxState, figures: Measurements): Promise<v
   const destroyed = await operation('DestroyZone', 'zone', 'destroy', ZONE);
   const looks = stage(destroyed, ({ type }) => type === 'sweep') ?? 0;
   seconds('DestroyZone', 'without its two looks', destroyed.seconds - looks, 10);
+  figures.add(
+    'the same, beyond the ends of machines and NAT gateways',
+    beyond(destroyed, /^(instance|nat-gateway)\.delete/) - looks,
+    { unit: 's', group: 'DestroyZone' },
+  );
 }

@@ -6,7 +6,7 @@ import {
 } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { backupActs } from '../../activities/acts/backup.ts';
@@ -25,6 +25,7 @@ import { differencesOf, uncomparedOf } from '../../domain/etcd/proof.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
 import { effectRunner, inActivity, someOwner, type Attempt } from './run-effect.ts';
+import { withRestored, withScratchFolder } from '../../activities/etcd/scratch.ts';
 
 const bucket = 'backup-tests';
 const signal = new AbortController().signal;
@@ -388,6 +389,31 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     writeFileSync(join(own, 'snapshot.db'), 'secret');
     assert.equal((await prove('good')).verdict, 'proven');
     assert.deepEqual(leftInScratch(), []);
+  });
+
+  test('a program that is missing, or ended from outside, says nothing against a backup', async () => {
+    const ended = `${etcd.scratch.folder}-ended`;
+    writeFileSync(ended, '#!/bin/sh\nkill -TERM $$\n', { mode: 0o755 });
+    for (const other of [{ etcd: ended }, { etcdutl: ended }, { etcdutl: '/nonexistent' }]) {
+      const proving = backupActs(etcd.access, {
+        s3: cloud.clients.s3,
+        scratch: { ...etcd.scratch, ...other },
+      })['etcd.prove'];
+      await assert.rejects(
+        inActivity(() => proving({ ...inputOf('good'), operation: 'disturbed' })),
+        { type: 'CloudUnavailable', nonRetryable: false },
+      );
+    }
+    await withScratchFolder(etcd.scratch, async (own) => {
+      writeFileSync(join(own, 'snapshot'), await read(good));
+      const endIt = async () => {
+        process.kill(Number(readFileSync(join(own, 'etcd.pid'), 'utf8')), 'SIGKILL');
+      };
+      await assert.rejects(
+        withRestored(etcd.scratch, own, join(own, 'snapshot'), signal, endIt),
+        /ended by SIGKILL/,
+      );
+    });
   });
 
   const leftInScratch = (): string[] => readdirSync(etcd.scratch.folder);
