@@ -15,9 +15,8 @@ import {
 import type { ZoneFacts } from '../../domain/zone/facts.ts';
 import type { ZoneSpec } from '../../domain/zone/spec.ts';
 import type { Clients } from '../cloud/clients.ts';
-import { isAlreadyThere } from '../cloud/cloud-errors.ts';
 import { readEnvironment } from '../cloud/environment.ts';
-import { mustReadManifest, readManifest, type StoredManifest } from '../cloud/manifests.ts';
+import { mustReadManifest, readManifest } from '../cloud/manifests.ts';
 import { overSeen, putObject, type ObjectName } from '../cloud/objects.ts';
 import { planStore, readPlan } from '../cloud/stored-plan.ts';
 import { asActivity } from '../frame/failures.ts';
@@ -43,38 +42,13 @@ export interface ManifestNote extends ManifestChange {
 
 const signalOf = () => Context.current().cancellationSignal;
 
-/** One write follows another, so what was written last is not read again: S3 refuses where somebody has written since. */
-function changer(s3: Clients['s3']) {
-  let last: (StoredManifest & ObjectName) | undefined;
-  return async (input: ManifestChange, next: (manifest: ZoneManifest) => ZoneManifest): Promise<void> => {
-    const { bucket, key, operation } = input;
-    const over = async (seen: StoredManifest) => {
-      if (seen.manifest.operation !== operation) throw heldBy(input, seen.manifest);
-      const manifest = next(seen.manifest);
-      const { etag } = await putObject(
-        s3,
-        input,
-        JSON.stringify(manifest),
-        { ifMatch: seen.etag },
-        { signal: signalOf() },
-      );
-      last = { bucket, key, manifest, etag };
-    };
-    const known = last?.bucket === bucket && last.key === key ? last : undefined;
-    last = undefined;
-    try {
-      if (known !== undefined) return await over(known);
-    } catch (error) {
-      const isConflict = error instanceof ZonewrightError && error.type === 'Conflict';
-      if (!isConflict && !isAlreadyThere(error)) throw error;
-    }
-    await over(await mustReadManifest(s3, input, signalOf()));
-  };
-}
-
 /** A zone's manifest grows with the zone, so histories carry what changes, never the whole. */
 export const manifestActs = ({ s3 }: Pick<Clients, 's3'>) => {
-  const change = changer(s3);
+  const change = async (input: ManifestChange, next: (manifest: ZoneManifest) => ZoneManifest) => {
+    const { manifest, etag } = await mustReadManifest(s3, input, signalOf());
+    if (manifest.operation !== input.operation) throw heldBy(input, manifest);
+    await putObject(s3, input, JSON.stringify(next(manifest)), { ifMatch: etag }, { signal: signalOf() });
+  };
   const mustNotBePromoted = async (bucket: string, zone: string) => {
     const why = leadsTo(zone, (await readEnvironment(s3, bucket, signalOf()))?.record);
     if (why !== undefined) throw new ZonewrightError('Conflict', `Cannot destroy zone "${zone}": ${why}`);
