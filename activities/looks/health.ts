@@ -2,12 +2,11 @@ import type { V1Node, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { routingProblems } from '../../domain/discovery/routers.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
 import { gistOf, layerOf, named, type ClusterHealth, type Director } from '../../domain/zone/health.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes.ts';
 import { instanceOf, unreadiness } from '../cloud/nodes.ts';
 import { asActivity } from '../frame/failures.ts';
-import { greets, PROBE_MS, resolves, saysOk } from '../nodes/probes.ts';
+import { asked, failing, greets, PROBE_MS, resolves, saysOk } from '../nodes/probes.ts';
 import type { discoveryLooks } from './discovery.ts';
 import type { etcdMemberLooks } from './etcd-members.ts';
 import type { kubernetesLooks } from './kubernetes.ts';
@@ -117,27 +116,6 @@ async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[]) {
 /** A kubelet that says that it is not ready still speaks. */
 const isUnheard = ({ status }: V1Node): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown';
-
-/** The answer, or why there was none in time. */
-async function asked<T>(question: Promise<T>): Promise<{ found?: T; problems: string[] }> {
-  const late = sleep(
-    PROBE_MS - 100,
-    { problems: [`no answer within ${PROBE_MS / 1_000} s`] },
-    { ref: false },
-  );
-  const answer = question.then(
-    (found) => ({ found, problems: [] }),
-    (error: unknown) => ({ problems: [reasonOf(error)] }),
-  );
-  return Promise.race([answer, late]);
-}
-
-async function failing<M>(machines: readonly M[], ask: (machine: M) => Promise<unknown>) {
-  const answers = machines.map(async (one) =>
-    (await asked(ask(one))).problems.map((why) => ({ ...one, why })),
-  );
-  return (await Promise.all(answers)).flat();
-}
 
 const said = (failed: readonly { readonly machine: string; readonly why: string }[]): string[] =>
   failed.map(({ machine, why }) => `${machine}: ${why}`);

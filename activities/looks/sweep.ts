@@ -68,19 +68,22 @@ export const sweepLooks = (
   }),
 });
 
+/** Answers of megabytes in a large zone: asked for at the same time, none may come in time. */
+const GROWING: readonly Kind[] = ['instance', 'network-interface', 'data-volume', 'route-table'];
+
 export async function findLeftovers(
   effects: Partial<Effects>,
   { scope, kept = [], only, steps, kinds: wanted = kinds }: Sweep,
   signal: AbortSignal,
 ): Promise<Item[]> {
-  const found = await Promise.all(
-    wanted.map(async (kind) => {
-      const effect = effects[kind] as AnyEffect | undefined;
-      if (!effect || effect.leftovers === 'with its parent') return [];
-      const list = await effect.leftovers(scope, { signal });
-      return list.map((leftover) => ({ kind, leftover }));
-    }),
-  );
+  const list = async (kind: Kind): Promise<Item[]> => {
+    const effect = effects[kind] as AnyEffect | undefined;
+    if (!effect || effect.leftovers === 'with its parent') return [];
+    return (await effect.leftovers(scope, { signal })).map((leftover) => ({ kind, leftover }));
+  };
+  let last = Promise.resolve<Item[]>([]);
+  const inTurn = (kind: Kind) => (last = last.then(() => list(kind)));
+  const found = await Promise.all(wanted.map((kind) => (GROWING.includes(kind) ? inTurn(kind) : list(kind))));
   const isMeant = (id: string) => !kept.includes(id) && (only?.includes(id) ?? true);
   const isOfSteps = (step = '') => steps?.includes(step) ?? true;
   return found.flat().filter(({ leftover }) => isMeant(leftover.id) && isOfSteps(leftover.step));

@@ -1,7 +1,6 @@
 /** `zonewright zone health` and `zone drift`: whether a zone works, and whether it is what it was made as. */
 import type { Command } from 'commander';
 import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
-import type { ClusterHealth } from '../../domain/zone/health.ts';
 import { table, verb, type Output } from '../terminal/output.ts';
 import { parseDuration } from './operation-options.ts';
 import { startsOperation } from './start-verb.ts';
@@ -25,17 +24,13 @@ export function addHealthCommands(zone: Command): void {
 }
 
 async function health(output: Output, name: string): Promise<ExitCode> {
-  const { directorsOf } = await import('../../domain/zone/witnesses.ts');
   const { activeZone } = await import('../zones/find-zone.ts');
-  const { ask } = await import('../zones/look.ts');
+  const { lookAtHealth } = await import('../zones/look.ts');
   const { withTemporal } = await import('../../connections/session.ts');
   return withTemporal(async ({ client, context }) => {
     const manifest = await activeZone(name, context);
     const { zone, domain } = manifest;
-    const found = await ask<ClusterHealth>(client, 'LookAtHealth', {
-      zone,
-      directors: directorsOf(manifest),
-    });
+    const found = await lookAtHealth(client, manifest);
     if (found === undefined) {
       throw new ClientError(EXIT.failed, `Cannot look into ${domain}: nobody in it answers`, {
         expectation: `a border with an image of this release; "zonewright zone show ${zone}" says what can be seen without one`,

@@ -12,6 +12,11 @@ import type { RemovePlan } from '../../domain/zone/remove.ts';
 import type { LostZone, WipePlan } from '../../domain/zone/wipe.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { nobodyPolls, TAKEN_UP_MS, untakenQueues } from '../../connections/pollers.ts';
+import { MS_A_MACHINE, type ClusterHealth } from '../../domain/zone/health.ts';
+import { machineNames, type ZoneManifest } from '../../domain/zone/manifest.ts';
+import { directorsOf } from '../../domain/zone/witnesses.ts';
+
+const PATIENCE_MS = 20_000;
 
 /** What a node carries; `undefined` when nobody in its zone answers. */
 export const lookAtNode = (
@@ -52,6 +57,13 @@ export const lookAtService = (
 export const lookAtClusterMade = (client: Client, zone: string): Promise<ClusterMade | undefined> =>
   ask<ClusterMade>(client, 'LookAtClusterMade', { zone });
 
+/** How each layer of a zone is; `undefined` when nobody in it answers. */
+export function lookAtHealth(client: Client, manifest: ZoneManifest): Promise<ClusterHealth | undefined> {
+  const machines = machineNames(manifest).length;
+  const input = { zone: manifest.zone, directors: directorsOf(manifest), machines };
+  return ask<ClusterHealth>(client, 'LookAtHealth', input, PATIENCE_MS + machines * MS_A_MACHINE);
+}
+
 /** How the cluster of a zone is. @throws {ClientError} when nobody can tell */
 export async function lookAtZone(client: Client, zone: string): Promise<ClusterState> {
   const found = await ask<ClusterState>(client, 'LookAtZone', { zone });
@@ -74,7 +86,7 @@ export async function ask<T>(
   client: Client,
   type: string,
   input: Readonly<Record<string, unknown>> & { readonly zone: string },
-  patienceMs = 20_000,
+  patienceMs = PATIENCE_MS,
 ): Promise<T | undefined> {
   const handle = await client.workflow.start(type, {
     taskQueue: QUEUES.workflows,

@@ -29,6 +29,9 @@ export interface ClusterHealth {
   readonly silent: Readonly<Partial<Record<Witness, readonly string[]>>>;
 }
 
+/** So much longer a look at a zone takes for each machine, at most. */
+export const MS_A_MACHINE = 40;
+
 /** Machines that are named as off or silent. Where there are more, none is replaced: the zone has another trouble. */
 export const MOST_OFF = 50;
 

@@ -10,6 +10,7 @@ import type { ClusterState, Wanted } from '../../domain/cluster.ts';
 import type { ClusterMade } from '../../domain/zone/cluster-made.ts';
 import { scheduleLook, type LookInput, type LookName } from '../frame/activities.ts';
 import { LOOK } from '../frame/retries.ts';
+import { MS_A_MACHINE } from '../../domain/zone/health.ts';
 
 const nodeInput = z.strictObject({
   zone: z.string().min(1),
@@ -20,8 +21,11 @@ const zoneInput = z.strictObject({ zone: z.string().min(1) });
 
 const serviceInput = zoneInput.extend({ service: z.string().min(1) });
 
-const briefly = (summary: string) =>
-  ({ startToCloseTimeout: '10 seconds', scheduleToCloseTimeout: '15 seconds', summary }) as const;
+const briefly = (summary: string, moreMs = 0) => ({
+  startToCloseTimeout: 10_000 + moreMs,
+  scheduleToCloseTimeout: 15_000 + moreMs,
+  summary,
+});
 
 /** What a node carries, for a person who plans its removal. */
 export async function lookAtNode(raw: unknown) {
@@ -62,16 +66,17 @@ export const lookAtZone = async (raw: unknown): Promise<ClusterState> =>
   clusterOf(parse(zoneInput, raw, 'the input of LookAtZone').zone);
 
 const healthInput = zoneInput.extend({
+  machines: z.int().min(0).default(0),
   directors: z.array(z.strictObject({ machine: z.string(), instanceId: z.string(), privateIp: z.ipv4() })),
 });
 
 /** How each layer of a zone is, as its watch sees it. */
 export async function lookAtHealth(raw: unknown) {
-  const { zone, directors } = parse(healthInput, raw, 'the input of LookAtHealth');
+  const { zone, directors, machines } = parse(healthInput, raw, 'the input of LookAtHealth');
   return scheduleLook(
     'cluster.watch',
     { directors, limitMs: 0 },
-    briefly(`looking at the health of ${zone}`),
+    briefly(`looking at the health of ${zone}`, machines * MS_A_MACHINE),
     zone,
   );
 }

@@ -9,7 +9,7 @@ import {
 } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/reasons/failure.ts';
-import { gistOf, type ClusterHealth } from '../../domain/zone/health.ts';
+import { gistOf, MS_A_MACHINE, type ClusterHealth } from '../../domain/zone/health.ts';
 import { knownOf, type MachinesSeen } from '../../domain/zone/witnesses.ts';
 import { scheduleLook } from '../frame/activities.ts';
 import type { WatchState } from './watch-state.ts';
@@ -39,13 +39,17 @@ export const lookAtMachines = ({ zone, bucket }: Place, known: readonly string[]
     },
   );
 
-const lookFromBorder = ({ zone }: Place, { directors = [] }: MachinesSeen, known: string | undefined) =>
+const lookFromBorder = (
+  { zone }: Place,
+  { directors = [], machines }: MachinesSeen,
+  known: string | undefined,
+) =>
   scheduleLook(
     'cluster.watch',
     { directors, known, limitMs: LOOK_MS.cluster },
     {
       scheduleToStartTimeout: MINUTE,
-      startToCloseTimeout: (known === undefined ? 0 : LOOK_MS.cluster) + MINUTE / 3,
+      startToCloseTimeout: (known === undefined ? 0 : LOOK_MS.cluster) + MINUTE / 3 + machines * MS_A_MACHINE,
       cancellationType: ActivityCancellationType.ABANDON,
       retry: { maximumAttempts: 5 },
       summary: 'looking at the health of the zone',
