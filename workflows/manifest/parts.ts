@@ -25,10 +25,11 @@ export async function partsOfSteps(
   summary: string,
 ): Promise<readonly ManifestEntry[]> {
   const name = { bucket, key: manifestKey(zone) };
-  const read = batchesOf(steps, BATCH).map((some) =>
-    operation.look('manifest.parts', { ...name, steps: some }, summary),
-  );
-  return (await Promise.all(read)).flat();
+  const parts: ManifestEntry[] = [];
+  // One after the other: each reads all of a manifest that may have megabytes.
+  for (const some of batchesOf(steps, BATCH))
+    parts.push(...(await operation.look('manifest.parts', { ...name, steps: some }, summary)));
+  return parts;
 }
 
 /** Deletes the requests and reports that a machine wrote: they lie beside its certificates. */
