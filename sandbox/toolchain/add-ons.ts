@@ -6,8 +6,8 @@ import { saveImages } from './save-images.ts';
 import type { Parcel, Tool } from './tool.ts';
 
 const NAME = 'add-ons';
-/** Of the Kubernetes that they are for. */
-const VERSION = '1.36';
+/** Of the cloud controller, which follows that of Kubernetes. */
+const VERSION = '1.36.2';
 
 /** Each is the image `zonewright.dev/<name>:1`. */
 const PROGRAMS = {

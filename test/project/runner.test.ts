@@ -11,6 +11,7 @@ import { runFile } from '../runner/run-file.ts';
 import type { FileResult } from '../runner/run-file.ts';
 import { runFiles } from '../runner/run-files.ts';
 import { runStep } from '../runner/step.ts';
+import { slowFiles } from '../runner/slow.ts';
 
 let root: string;
 before(() => {
@@ -161,8 +162,8 @@ test('of long files some are drawn by the seed, the same for the same seed, and 
 
 test('long files get what is left of 20 minutes, in CI those of checks, too, and up to 50 where tools are built', () => {
   assert.equal(roomFor(15, 0, false), 4);
-  assert.equal(roomFor(15, 0, true), 3);
-  assert.equal(roomFor(37, 22, true), 3);
+  assert.equal(roomFor(15, 0, true), 8);
+  assert.equal(roomFor(37, 22, true), 8);
   assert.equal(roomFor(52, 37, true), -2);
 });
 
@@ -223,4 +224,17 @@ test('long output is cut in the middle', () => {
   assert.equal(cut[0], 'line 0');
   assert.equal(cut[5], '... 40 lines left out ...');
   assert.equal(cut.at(-1), 'line 49');
+});
+
+test('once time is up no other file is begun, and those that are left are named', async () => {
+  const files = ['a', 'b'].map((name) => ({ path: `late/${name}.test.ts`, kind: 'unit' as const }));
+  for (const { path } of files) write(path, "test('it', () => assert.ok(true));");
+  const lines: string[] = [];
+  const options = { root, concurrency: 1, limitMs: 60_000, print: (line: string) => void lines.push(line) };
+  assert.equal((await runFiles(files, { ...options, isLate: () => lines.length > 0 })).passed, 1);
+  assert.equal(lines.at(-1), 'left to other seeds and to --all: late/b.test.ts');
+  assert.deepEqual(
+    slowFiles.filter((path) => !existsSync(join(import.meta.dirname, '../..', path))),
+    [],
+  );
 });

@@ -64,10 +64,10 @@ export const longFiles: readonly string[] = Object.keys(LONG);
 /** A person waits for it, and what it samples shall end before. */
 const PERSON = 19;
 /** CI checks as well, in the same time; where no tools are cached, it also builds them. */
-const CI = { cached: 18, most: 50 };
+const CI = { cached: 23, most: 50 };
 
 /**
- * Minutes that are left for long files, once all others have run.
+ * Minutes that are left for long and slow files, once all others have run.
  *
  * @param spent so far, minutes; `obtaining` of them for tools
  */
@@ -85,10 +85,10 @@ export function draw(
 ): { readonly drawn: readonly TestFile[]; readonly left: readonly string[] } {
   let spent = 0;
   const left = new Set(
-    files
-      .filter(({ path }) => path in long)
-      .map(({ path }) => ({ path, lot: lotOf(seed, path) }))
-      .toSorted((a, b) => a.lot.localeCompare(b.lot))
+    byLot(
+      files.filter(({ path }) => path in long),
+      seed,
+    )
       .filter(({ path }) => {
         const minutes = long[path] ?? 0;
         if (spent + minutes > room) return true;
@@ -99,6 +99,9 @@ export function draw(
   );
   return { drawn: files.filter(({ path }) => !left.has(path)), left: [...left].toSorted() };
 }
+
+export const byLot = (files: readonly TestFile[], seed: string): TestFile[] =>
+  files.toSorted((a, b) => lotOf(seed, a.path).localeCompare(lotOf(seed, b.path)));
 
 const lotOf = (seed: string, path: string): string =>
   createHash('sha256').update(`${seed} ${path}`).digest('hex');

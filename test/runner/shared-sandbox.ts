@@ -21,6 +21,7 @@ export async function withSharedSandbox<T>(
     return await body();
   } finally {
     await takeDown(root, home, print);
+    delete process.env['ZONEWRIGHT_SANDBOX_HOME'];
   }
 }
 

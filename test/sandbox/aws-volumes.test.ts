@@ -66,7 +66,7 @@ test('a volume is attached in its time, to a running instance of its zone, and s
   assert.equal((await attach(id)).State, 'attaching');
   await ec2.send(new TerminateInstancesCommand({ InstanceIds: [InstanceId] }));
   await until(isIn('terminated'));
-  assert.equal((await look(id)).State, 'available');
+  await reach(id, 'available');
   assert.ok(!machines.removed.includes(id));
   await ec2.send(new DeleteVolumeCommand({ VolumeId: id }));
   assert.ok(machines.removed.includes(id));

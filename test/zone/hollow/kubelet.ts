@@ -114,6 +114,7 @@ async function send(api: ClientHttp2Session, method: string, path: string, body?
   if (body) request.end(JSON.stringify(body));
   const [{ ':status': status }] = await once(request, 'response', { signal: AbortSignal.timeout(20_000) });
   const said = await text(request);
+  if (status === 429) throw new Error('the API server is busy');
   if (status >= 300 && status !== (method === 'POST' ? 409 : 404))
     throw new Refused(`Cannot ${method} "${path}": ${said}`);
 }
