@@ -231,7 +231,11 @@ test('once time is up no other file is begun, and those that are left are named'
   for (const { path } of files) write(path, "test('it', () => assert.ok(true));");
   const lines: string[] = [];
   const options = { root, concurrency: 1, limitMs: 60_000, print: (line: string) => void lines.push(line) };
-  assert.equal((await runFiles(files, { ...options, isLate: () => lines.length > 0 })).passed, 1);
+  const marker = process.env['NODE_TEST_CONTEXT'];
+  delete process.env['NODE_TEST_CONTEXT'];
+  const { passed } = await runFiles(files, { ...options, isLate: () => lines.length > 0 });
+  if (marker !== undefined) process.env['NODE_TEST_CONTEXT'] = marker;
+  assert.equal(passed, 1);
   assert.equal(lines.at(-1), 'left to other seeds and to --all: late/b.test.ts');
   assert.deepEqual(
     slowFiles.filter((path) => !existsSync(join(import.meta.dirname, '../..', path))),
