@@ -45,8 +45,10 @@ test('a zone is made and unmade, and another emulator answers the same, but for 
   const clients = connect({ region: REGION, endpoint, credentials: ADMIN, requestTimeoutMs: 20_000 });
   try {
     const differences = [...new Set(await replay(readCalls(file), clients, 500))];
-    const settled = new Set(SETTLED.map(({ difference }) => difference));
-    const isSettled = (difference: string): boolean => settled.has(difference);
+    const isSettled = (found: string): boolean =>
+      SETTLED.some(({ difference }) =>
+        difference instanceof RegExp ? difference.test(found) : difference === found,
+      );
     assert.deepEqual(
       differences.filter((one) => !isSettled(one)),
       [],

@@ -1,7 +1,7 @@
 /** Where another emulator answers otherwise than ours, and the page of AWS that says who is right. */
 export interface Settled {
   /** As `replay` says it. */
-  readonly difference: string;
+  readonly difference: string | RegExp;
   readonly right: 'ours' | 'the other';
   /** What AWS does. */
   readonly because: string;
@@ -22,6 +22,12 @@ const revoked = (rules: number): Settled => ({
  * only, and one that takes some away none.
  */
 export const SETTLED: readonly Settled[] = [
+  {
+    difference: /^DescribeRouteTables: 1 RouteTables, .*, recorded was 0 RouteTables$/,
+    right: 'ours',
+    because: 'The filter route.destination-cidr-block leaves out a table without such a route',
+    page: 'API_DescribeRouteTables.html',
+  },
   {
     difference: 'AssociateRouteTable: done, recorded was AssociationState.State associated',
     right: 'ours',
