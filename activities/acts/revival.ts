@@ -14,7 +14,7 @@ import { asActivity } from '../frame/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
 export interface Revived {
-  /** True when the zone is watched again, or still is. */
+  /** True when the zone is watched again. */
   readonly watched: boolean;
   /** Ids of schedules that were made again. */
   readonly schedules: readonly string[];
@@ -55,14 +55,11 @@ export const revivalActs = (
       const watch = { zone, environment, bucket, createdAt, approvedBy, most, afterMs: afterSeconds * 1_000 };
       await putObject(s3, { bucket, key: Key }, JSON.stringify(watch), undefined, { signal });
       await mayChange('StartWorkflowExecution');
-      await temporal.workflow.start(WATCH_TYPE, {
-        ...watchOptions(watch),
-        workflowIdConflictPolicy: 'TERMINATE_EXISTING',
-      });
+      await temporal.workflow.start(WATCH_TYPE, watchOptions(watch));
     },
   ),
 
-  /** What is there already stays as it is. */
+  /** Schedules that are there stay as they are; a watch may be one of an older database, with other rules. */
   'zone.revive': asActivity(
     'begin watch and schedules again',
     async ({
@@ -78,8 +75,7 @@ export const revivalActs = (
       const watched = manifest.state === 'active' && watch?.createdAt === manifest.createdAt;
       if (watched) {
         await mayChange('StartWorkflowExecution');
-        const options = { ...watchOptions(watch), workflowIdConflictPolicy: 'USE_EXISTING' as const };
-        await temporal.workflow.start(WATCH_TYPE, options);
+        await temporal.workflow.start(WATCH_TYPE, watchOptions(watch));
       }
       const schedules: string[] = [];
       for (const kept of await readSchedules(s3, bucket, [zone, environment], signal)) {

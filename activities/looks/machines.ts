@@ -12,11 +12,14 @@ import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/slot-steps.ts'
 import { directorsOf, knownOf, NO_MACHINE, type MachinesSeen } from '../../domain/zone/witnesses.ts';
 import { batchesOf, FILTER_VALUES } from '../../domain/batches.ts';
 import type { Clients } from '../cloud/clients.ts';
+import { readWatch } from '../cloud/kept.ts';
 import { readManifest } from '../cloud/manifests.ts';
 import type { EffectSettings } from '../frame/effect-types.ts';
 import { asActivity } from '../frame/failures.ts';
 import { isHost } from '../../domain/hosts.ts';
 import { named } from '../../domain/zone/health.ts';
+import { approvalOf, type StandingApproval } from '../../domain/zone/watch.ts';
+import { isSame } from '../../domain/same.ts';
 
 export interface MachinesWatched {
   readonly bucket: string;
@@ -25,6 +28,8 @@ export interface MachinesWatched {
   readonly known: readonly string[];
   /** After this long it returns though nothing has changed. */
   readonly limitMs: number;
+  /** What a watch that asks was begun with: for it the zone is active only while the store says the same. */
+  readonly approval?: StandingApproval;
 }
 
 /** Between two looks, in polls of the cloud: 20 s at the usual pace. */
@@ -69,6 +74,12 @@ export const machineLooks = (
       impaired: named((await impairedOf(ec2, running, abortSignal)).toSorted()),
     };
   };
+  /** Temporal's database may be an older one, in which a watch lives on that somebody has ended or changed. */
+  const isApproved = async ({ bucket, zone, approval }: MachinesWatched, signal: AbortSignal) => {
+    if (approval === undefined) return true;
+    const kept = await readWatch(s3, bucket, zone, signal);
+    return kept !== undefined && isSame(approvalOf(kept), approval);
+  };
   return {
     /** Which of these instances do not run. Of a host nobody can say it. */
     'instances.off': asActivity(
@@ -94,7 +105,8 @@ export const machineLooks = (
           names ??= JSON.stringify(seen.names);
           const isNews = knownOf(seen).join() !== known || JSON.stringify(seen.names) !== names;
           const left = end - Date.now();
-          if (!seen.active || isNews || left <= 0) return seen;
+          if (!seen.active) return seen;
+          if (isNews || left <= 0) return { ...seen, active: await isApproved(input, signal) };
           await sleep(Math.min(LOOK_POLLS * pollMs, left), undefined, { signal });
         }
       },

@@ -25,10 +25,7 @@ export type WatchState = { readonly zone: string; readonly watched: boolean } & 
 /** Another begins in the place of one that is there: the rules are those of the last who said any. */
 export async function beginWatch(client: Client, aws: S3, watch: KeptWatch): Promise<void> {
   await writeText(aws, watch.bucket, watchKey(watch.zone), JSON.stringify(watch));
-  await client.workflow.start(WATCH_TYPE, {
-    ...watchOptions(watch),
-    workflowIdConflictPolicy: 'TERMINATE_EXISTING',
-  });
+  await client.workflow.start(WATCH_TYPE, watchOptions(watch));
 }
 
 /** @returns false where there was none */

@@ -24,6 +24,14 @@ export const watchRulesSchema = z.strictObject({
 });
 export type WatchRules = z.output<typeof watchRulesSchema>;
 
+/** Who allows what. */
+export type StandingApproval = WatchRules & { readonly approvedBy: string };
+export const approvalOf = ({ approvedBy, afterMs, most }: StandingApproval): StandingApproval => ({
+  approvedBy,
+  afterMs,
+  most,
+});
+
 /** Carries on since when each is off. @param at ISO 8601 */
 export const stillOff = (
   before: readonly MachineOff[],
@@ -109,10 +117,11 @@ export type KeptWatch = z.output<typeof keptWatchSchema>;
 
 export const watchKey = (zone: string): string => `watches/${zone}.json`;
 
-/** As Temporal is asked for it, but for what becomes of one that is there. */
+/** As Temporal is asked for it: in the place of one that is there. */
 export const watchOptions = (watch: KeptWatch) => ({
   taskQueue: QUEUES.workflows,
   workflowId: watchId(watch.zone),
+  workflowIdConflictPolicy: 'TERMINATE_EXISTING' as const,
   staticSummary: `Replace machines of ${watch.zone} that are off`,
   args: [watch],
 });
@@ -121,8 +130,7 @@ export const watchId = (zone: string): string => `watch-${zone}`;
 export const WATCH_TYPE = 'ZoneWatch';
 
 /** What a watch says of itself, in its memo. */
-export interface Watched extends WatchRules {
-  readonly approvedBy: string;
+export interface Watched extends StandingApproval {
   readonly off: readonly MachineOff[];
   readonly because?: string;
   /** The first that is wrong, in the order of `zone health`. */

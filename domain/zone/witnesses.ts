@@ -26,7 +26,7 @@ export type MachineOff = z.output<typeof machineOffSchema>;
 
 /** What EC2 and the manifest say of a zone. */
 export interface MachinesSeen {
-  /** False once the zone is being destroyed, or is no more. */
+  /** False once the zone is being destroyed, or is no more; for a watch also once its approval is withdrawn. */
   readonly active: boolean;
   /** By which another zone of this name is told from it; absent where there is none. */
   readonly createdAt?: string;

@@ -1,10 +1,13 @@
 /** The watch of a zone, and what it starts: here it says only by what it was started. */
-import { ApplicationFailure } from '@temporalio/workflow';
+import { ApplicationFailure, condition, defineSignal, setHandler } from '@temporalio/workflow';
 import type { StartInput } from '../../domain/operations.ts';
 
 export { zoneWatch as ZoneWatch } from '../../workflows/zone/zone-watch.ts';
 
 export async function NodeReplace({ machine }: StartInput<'NodeReplace'>): Promise<void> {
+  let mayEnd = machine !== 'director-0';
+  setHandler(defineSignal('end'), () => void (mayEnd = true));
+  await condition(() => mayEnd);
   if (machine === 'border-0') throw ApplicationFailure.nonRetryable('none can be had', 'Conflict');
 }
 

@@ -26,6 +26,8 @@ const stopped = (machine: string) => ({ machine, instanceId: `i-${machine}`, sta
 /** What EC2 and a border say of a zone at this moment. */
 interface Said {
   active: boolean;
+  /** False once the store says so; only a look that returns reads it. */
+  approved?: false;
   off: string[];
   silent: ClusterHealth['silent'];
 }
@@ -37,8 +39,8 @@ suite('the watch of a zone', () => {
   const zones = new Map<string, Said>();
   const machines = async ({ zone, known, limitMs }: MachinesWatched): Promise<MachinesSeen> => {
     for (;;) {
-      const { active, off } = zones.get(zone)!;
-      const seen = { active, names, machines: 4, off: off.map(stopped) };
+      const { active, approved = true, off } = zones.get(zone)!;
+      const seen = { active: active && approved, names, machines: 4, off: off.map(stopped) };
       if (!active || limitMs === 0 || knownOf(seen).join() !== known.join()) return seen;
       await Context.current().sleep(20);
     }
@@ -99,7 +101,7 @@ suite('the watch of a zone', () => {
         },
         50,
       );
-    return { said, says };
+    return { said, says, ended };
   }
   const inputOf = (workflowId: string) =>
     until(
@@ -152,6 +154,29 @@ suite('the watch of a zone', () => {
     said.off = ['worker-0', 'worker-1'];
     assert.match((await inputOf('replace-zone04-worker-0')).doubt ?? '', /^2 of 4 machines are off/);
     assert.deepEqual((await says(({ off }) => off.length === 2)).done, []);
+  });
+
+  test('reports a second machine while the first is replaced, and replaces one at a time', async (t) => {
+    const { said, says } = await watch(t, 'zone06', { most: 3 });
+    said.off = ['director-0'];
+    await inputOf('replace-zone06-director-0');
+    said.off = ['director-0', 'worker-1'];
+    const during = await says(({ off }) => off.length === 2);
+    assert.deepEqual([during.because, during.done], ['director-0 is being replaced', []]);
+    said.off = ['worker-1'];
+    await says(({ off }) => off.length === 1);
+    await assert.rejects(env.client.workflow.getHandle('replace-zone06-worker-1').describe(), /not found/);
+    await env.client.workflow.getHandle('replace-zone06-director-0').signal('end');
+    const { reason = '' } = await inputOf('replace-zone06-worker-1');
+    assert.ok(reason.includes(`since ${during.off[1]?.since}`), reason);
+  });
+
+  test('ends instead of replacing once its approval is withdrawn', async (t) => {
+    const { said, says, ended } = await watch(t, 'zone07', { afterMs: 3_000 });
+    const approvedUntilOff = says(({ off }) => off.length === 1).then(() => (said.approved = false));
+    said.off = ['worker-1'];
+    await Promise.all([approvedUntilOff, ended]);
+    await assert.rejects(env.client.workflow.getHandle('replace-zone07-worker-1').describe(), /not found/);
   });
 
   test('has the zone compared with its manifest once a day', async (t) => {

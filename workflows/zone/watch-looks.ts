@@ -9,16 +9,18 @@ import {
 } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/reasons/failure.ts';
-import { gistOf, MS_A_MACHINE, type ClusterHealth } from '../../domain/zone/health.ts';
+import { firstProblem, gistOf, MS_A_MACHINE, type ClusterHealth } from '../../domain/zone/health.ts';
+import { approvalOf, type StandingApproval } from '../../domain/zone/watch.ts';
 import { knownOf, type MachinesSeen } from '../../domain/zone/witnesses.ts';
 import { scheduleLook } from '../frame/activities.ts';
 import type { WatchState } from './watch-state.ts';
 
-export const TROUBLE_MS = 5 * MINUTE;
+/** Until the next look, after so many that have failed in a row: one that fails blinds nobody for minutes. */
+export const troubleMs = (failures: number): number => Math.min(5 * MINUTE, 10_000 * 2 ** (failures - 1));
 /** After which each says what it sees, though nothing has changed. That from a border does not beat: so long its death is unseen. */
 const LOOK_MS = { machines: HOUR, cluster: 5 * MINUTE };
 
-type Place = Pick<WatchState, 'zone' | 'bucket'>;
+type Place = Pick<WatchState, 'zone' | 'bucket'> & StandingApproval;
 
 /** Credentials that have expired, a policy that is wrong for a while: the zone is watched on. */
 export function reasonOrThrow(error: unknown): string {
@@ -26,10 +28,10 @@ export function reasonOrThrow(error: unknown): string {
   return reasonOf(error);
 }
 
-export const lookAtMachines = ({ zone, bucket }: Place, known: readonly string[], limitMs: number) =>
+export const lookAtMachines = (place: Place, known: readonly string[], limitMs: number) =>
   scheduleLook(
     'machines.watch',
-    { bucket, zone, known, limitMs },
+    { bucket: place.bucket, zone: place.zone, known, limitMs, approval: approvalOf(place) },
     {
       startToCloseTimeout: limitMs + 10 * MINUTE,
       heartbeatTimeout: '3 minutes',
@@ -71,10 +73,28 @@ export class Sight {
     this.#scope.run(() => this.#watchMachines()).catch(unlessCancelled);
   }
 
+  /** What a border has said, where one has. */
+  get health(): ClusterHealth | undefined {
+    return typeof this.cluster === 'object' ? this.cluster : undefined;
+  }
+
+  /** The first that is wrong. */
+  get unhealthy(): string | undefined {
+    const { cluster } = this;
+    return typeof cluster === 'string'
+      ? `nobody in the zone answers: ${cluster}`
+      : cluster && firstProblem(cluster);
+  }
+
   /** Returns when either look has, or after `ms`. */
   async next(ms: number | undefined): Promise<void> {
     await (ms === undefined ? condition(() => this.#isNew) : condition(() => this.#isNew, ms));
     this.#isNew = false;
+  }
+
+  /** Lets `next` return. */
+  wake(): void {
+    this.#isNew = true;
   }
 
   close(): void {
@@ -82,12 +102,14 @@ export class Sight {
   }
 
   async #watchMachines(): Promise<void> {
-    for (;;) {
+    for (let failures = 0; ;) {
       const before = typeof this.machines === 'object' ? this.machines : undefined;
       const look = lookAtMachines(this.#place, before ? knownOf(before) : [], before ? LOOK_MS.machines : 0);
       const seen = await look.catch(reasonOrThrow);
       [this.machines, this.#isNew] = [seen, true];
-      if (typeof seen === 'string') await sleep(TROUBLE_MS, { summary: 'machines cannot be looked at' });
+      failures = typeof seen === 'string' ? failures + 1 : 0;
+      if (typeof seen === 'string')
+        await sleep(troubleMs(failures), { summary: 'machines cannot be looked at' });
       else if (!seen.active) return;
       else if (JSON.stringify(seen) !== JSON.stringify(before)) {
         // The border that looked may be the machine that has gone.
@@ -99,13 +121,14 @@ export class Sight {
   }
 
   async #watchCluster(seen: MachinesSeen): Promise<void> {
-    for (let known: string | undefined; ;) {
+    for (let known: string | undefined, failures = 0; ;) {
       const health: ClusterHealth | string = await lookFromBorder(this.#place, seen, known).catch(
         reasonOrThrow,
       );
       [this.cluster, this.#isNew] = [health, true];
       known = typeof health === 'string' ? undefined : gistOf(health);
-      if (known === undefined) await sleep(TROUBLE_MS, { summary: 'nobody in the zone answers' });
+      failures = known === undefined ? failures + 1 : 0;
+      if (known === undefined) await sleep(troubleMs(failures), { summary: 'nobody in the zone answers' });
     }
   }
 }

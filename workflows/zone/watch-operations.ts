@@ -25,23 +25,25 @@ function replacement({ zone, environment, bucket, approvedBy }: WatchState, off:
   return { workflowId: `replace-${zone}-${machine}`, args: [input], parentClosePolicy, staticSummary };
 }
 
+/** What the end of a replacement changes in what the watch remembers by then. */
+export type Replaced = (state: WatchState) => WatchState;
+
 /** What failed is left to people: trying it again would only join more machines. */
-export async function replace(state: WatchState, off: MachineOff): Promise<WatchState> {
-  const { instanceId } = off;
+export async function replace(state: WatchState, off: MachineOff): Promise<Replaced> {
   // One that failed may have left a machine more than there was.
   const done = [...state.done, new Date().toISOString()].slice(-state.most);
   try {
     await executeChild('NodeReplace', replacement(state, off));
-    return { ...state, done };
+    return (then) => ({ ...then, done });
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
     // One that a person has started is not counted.
     const isTheirs = error.name === 'WorkflowExecutionAlreadyStartedError';
-    return {
-      ...state,
+    return (then) => ({
+      ...then,
       ...(isTheirs ? {} : { done }),
-      failed: { ...state.failed, [instanceId]: reasonOf(error) },
-    };
+      failed: { ...then.failed, [off.instanceId]: reasonOf(error) },
+    });
   }
 }
 

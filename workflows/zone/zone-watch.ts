@@ -6,11 +6,17 @@ import {
   upsertSearchAttributes,
 } from '@temporalio/workflow';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
-import { firstProblem, seesNodes } from '../../domain/zone/health.ts';
+import { seesNodes } from '../../domain/zone/health.ts';
 import { judge, stillOff, type Judgement } from '../../domain/zone/watch.ts';
-import { knownOf, SILENT, troubled, type MachinesSeen } from '../../domain/zone/witnesses.ts';
+import {
+  knownOf,
+  SILENT,
+  troubled,
+  type MachineOff,
+  type MachinesSeen,
+} from '../../domain/zone/witnesses.ts';
 import { isLong } from '../frame/runs.ts';
-import { lookAtMachines, reasonOrThrow, Sight, TROUBLE_MS } from './watch-looks.ts';
+import { lookAtMachines, reasonOrThrow, Sight, troubleMs } from './watch-looks.ts';
 import { ask, compareWhenDue, replace } from './watch-operations.ts';
 import { parsed, say, sayNews, watchedOf, type WatchState } from './watch-state.ts';
 
@@ -45,26 +51,43 @@ async function watch(state: WatchState): Promise<WatchState | undefined> {
     if (isOver(state, seen)) return undefined;
     // Who was silent in the run before is not taken for healed because no border has spoken yet.
     if (cluster === undefined && state.off.some((one) => one.state === SILENT)) continue;
-    const health = typeof cluster === 'object' ? cluster : undefined;
+    const { health } = sight;
     state = lookedAt(state, { ...seen, off: troubled(seen, health) });
-    judged = judge(
-      state,
-      { ...seen, off: state.off, isBlind: !health || !seesNodes(health) },
-      state,
-      Date.now(),
-    );
-    const unhealthy =
-      typeof cluster === 'string' ? `nobody in the zone answers: ${cluster}` : health && firstProblem(health);
-    sayNews(watchedOf(state, judged.because, unhealthy));
-    if (judged.replace !== undefined) {
-      // What was seen before says nothing about the zone afterwards: the next run looks anew.
-      sight.close();
-      return replace(state, judged.replace);
-    }
+    const isBlind = !health || !seesNodes(health);
+    judged = judge(state, { ...seen, off: state.off, isBlind }, state, Date.now());
+    sayNews(watchedOf(state, judged.because, sight.unhealthy));
+    // What was seen before a replacement says nothing about the zone afterwards: the next run looks anew.
+    if (judged.replace !== undefined) return replaceInSight(state, sight, judged.replace);
     if (judged.ask !== undefined) state = await ask(state, judged.ask, judged.because ?? '');
     state = await compareWhenDue(state);
   }
   return state;
+}
+
+/** One at a time. What else breaks meanwhile is reported, and its time counts from then. */
+async function replaceInSight(state: WatchState, sight: Sight, off: MachineOff) {
+  if (!patched('looks-while-it-replaces')) {
+    sight.close();
+    return (await replace(state, off))(state);
+  }
+  // The last look may be an hour old, or of a database that was restored.
+  const now = await lookAtMachines(state, [], 0).catch(reasonOrThrow);
+  if (typeof now === 'string') return sleep(troubleMs(1)).then(() => state);
+  if (isOver(state, now)) return undefined;
+  let hasEnded = false;
+  const replacing = replace(state, off).finally(() => {
+    hasEnded = true;
+    sight.wake();
+  });
+  // The run cannot end before its child, which may wait for days in a zone that changes all the time.
+  for (; !hasEnded && !isLong(2 * LONGEST); await sight.next(undefined)) {
+    const { machines: seen, health } = sight;
+    if (typeof seen === 'object' && seen.active)
+      state = lookedAt(state, { ...seen, off: troubled(seen, health) });
+    sayNews(watchedOf(state, `${off.machine} is being replaced`, sight.unhealthy));
+  }
+  sight.close();
+  return (await replacing)(state);
 }
 
 /** A run that began before there were witnesses ends as it began, and soon: each of its looks is brief from now on. */
@@ -73,7 +96,7 @@ async function watchByEc2Alone(state: WatchState): Promise<WatchState | undefine
     const seen = await lookAtMachines(state, knownOf(state), 10_000).catch(reasonOrThrow);
     if (typeof seen === 'string') {
       say(watchedOf(state, `its machines cannot be looked at: ${seen}`));
-      await sleep(TROUBLE_MS, { summary: 'machines cannot be looked at' });
+      await sleep('5 minutes', { summary: 'machines cannot be looked at' });
       continue;
     }
     if (isOver(state, seen)) return undefined;
@@ -81,7 +104,7 @@ async function watchByEc2Alone(state: WatchState): Promise<WatchState | undefine
     const judged = judge(state, { machines: seen.machines, off: state.off }, state, Date.now());
     say(watchedOf(state, judged.because));
     if (judged.replace === undefined) continue;
-    state = await replace(state, judged.replace);
+    state = (await replace(state, judged.replace))(state);
     if (judged.replace.instanceId in state.failed) await sleep('1 minute');
   }
   return state;
