@@ -1,5 +1,6 @@
 /** What the zone store and AWS say of a zone of which Temporal knows nothing any more, and what is to be done about it. */
 import { canonicalJson, sha256Hex } from '../hash.ts';
+import { isHost } from '../hosts.ts';
 import type { Holder, Holding } from '../keeper/leases.ts';
 import { kinds, resources, type Kind } from '../resources/index.ts';
 import type { KeptSchedule } from '../schedules.ts';
@@ -116,7 +117,8 @@ function missingOf(manifest: ZoneManifest, listed: readonly Listed[]): Odd[] {
   const there = new Set(listed.map(({ id }) => id));
   return machineNames(manifest).flatMap((name) => {
     const id = refs.get(instanceStep(name))?.id;
-    if (id === undefined || there.has(id)) return [];
+    // Of a host EC2 knows nothing.
+    if (id === undefined || isHost(id) || there.has(id)) return [];
     return [{ what: `${name} (${id})`, remedy: `zonewright node replace ${zone} ${name}` }];
   });
 }

@@ -47,6 +47,15 @@ test('machines that only one of manifest and tags knows are named, each with wha
   assert.notEqual(removing.hash, plan.hash, 'whoever approves one has not approved the other');
 });
 
+test('a host, of which EC2 knows nothing, is not taken for gone', () => {
+  const instance = manifest.made.find(({ step }) => step === 'machines/worker-0/instance');
+  assert.ok(instance?.ref);
+  const ref = { ...instance.ref, id: 'i-ffff0123456789ab' };
+  const listed = listedOf(manifest).filter(({ step }) => step !== instance.step);
+  const withHost = withMade(manifest, { ...instance, kind: 'host', ref }, AT);
+  assert.deepEqual(planAdoption(found({ manifest: withHost, listed }), false).missing, []);
+});
+
 test('what an operation has only begun is its machine, which is removed, and no stray', () => {
   const instance = manifest.made.find(({ step }) => step === 'machines/worker-0/instance');
   assert.ok(instance);
