@@ -7,6 +7,7 @@ import { emptyFolders } from '../cloud/object-removal.ts';
 import { attemptOfObject, ownsObject, putObject, readObject } from '../cloud/objects.ts';
 import { objectsInScope } from '../cloud/owned-objects.ts';
 import { leftoverOf } from '../cloud/tags.ts';
+import { temporalNow } from '../frame/clock.ts';
 import type { Effect } from '../frame/effect-types.ts';
 import type { StoreSettings } from './store-document.ts';
 
@@ -63,7 +64,7 @@ export const hostEffect = (
   },
 
   async pending({ zone, id }, { address, expiresAt }, { signal }) {
-    const isLate = Date.now() > Date.parse(expiresAt);
+    const isLate = temporalNow() > Date.parse(expiresAt);
     if (await readObject(s3, { bucket, key: hostKeys(zone, id).claim }, signal)) return undefined;
     if (!isLate) return `waiting until ${moment(expiresAt)} for somebody to run its script at ${address}`;
     throw new ZonewrightError(
