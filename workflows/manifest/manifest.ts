@@ -1,3 +1,4 @@
+import { patched } from '@temporalio/workflow';
 import type { InputOf } from '../../domain/operations.ts';
 import { dependenciesOf, type PlannedStep } from '../../domain/plan.ts';
 import { manifestKey, type ManifestEntry, type ZoneState } from '../../domain/zone/manifest.ts';
@@ -98,6 +99,8 @@ export function zoneParts(
 /** Parts in one write, at most; each takes about a kilobyte. */
 const MOST = 20;
 
+const SHARES_WRITES = 'steps-share-a-write';
+
 /** Writes of one operation to one manifest, one after the other. */
 function openLedger(
   operation: Operation,
@@ -110,6 +113,8 @@ function openLedger(
   const noted = new Set(madeBefore(operation).keys());
   let pending: ManifestEntry[] = [];
   let writing: Promise<void> = Promise.resolve();
+  /** The write that steps wait for which begin now. With one of its own each would wait for those that begin later, too. */
+  let next: Promise<void> | undefined;
   const write = async (state?: ZoneState) => {
     // However many steps begin at the same time, no payload grows with the zone.
     while (pending.length > MOST) await writeOnce(pending.splice(0, MOST));
@@ -135,7 +140,10 @@ function openLedger(
   };
   const flush = (state?: ZoneState): Promise<void> => {
     // Each write waits for the one before, whatever became of that; what is noted meanwhile is in the next.
-    const written = writing.then(() => write(state));
+    const written = writing.then(() => {
+      next = undefined;
+      return write(state);
+    });
     writing = written.catch(() => undefined);
     return written;
   };
@@ -147,7 +155,7 @@ function openLedger(
     begin: (begun: Begun): Promise<void> => {
       noted.add(begun.step);
       pending.push(begun);
-      return flush();
+      return patched(SHARES_WRITES) ? (next ??= flush()) : flush();
     },
     note: (made: Made): void => {
       pending.push(made);
