@@ -1,5 +1,6 @@
 import type { Permits } from './cloud/fences.ts';
 import { acting, looking } from './frame/act.ts';
+import { eager } from './frame/eager.ts';
 import { activitiesOf } from './frame/activities-of.ts';
 import { etcdOf } from './cloud/etcd.ts';
 import { createZoneActs } from './acts/zone.ts';
@@ -47,9 +48,10 @@ export const createZoneActivities = (
   settings: EffectSettings & { readonly permits: Permits },
 ) => {
   const effects = createZoneEffects(access, settings);
-  return {
+  const all = {
     ...activitiesOf(effects, settings),
     ...acting({ ...createZoneActs(access), ...catchUpActs(effects, settings) }, settings.permits),
     ...looking(createZoneLooks(access)),
   };
+  return { ...all, 'node.ready': eager(all['node.ready']), 'pod.answers': eager(all['pod.answers']) };
 };

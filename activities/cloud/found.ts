@@ -16,6 +16,8 @@ export interface Found<Ref> {
   readonly lacks?: readonly string[];
   /** On its way out: never adopted, and a removal waits until it is gone. */
   readonly leaving?: boolean;
+  /** Of one that is leaving: it gets no further by itself, since its removal was cut short. */
+  readonly stalled?: boolean;
 }
 
 /** Something an operation or zone left behind, as a sweep names it. */

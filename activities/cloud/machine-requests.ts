@@ -30,22 +30,19 @@ export async function readRequests(
   // One call says what is there; a machine that boots is asked for many times.
   const versions = await versionsBelow(s3, bucket, `${keys.prefix}csr/`, signal);
   const there = new Set(versions.map(({ key }) => key));
+  const missing = profiles.filter(({ id }) => !there.has(keys.request(id))).map(({ id }) => id);
+  const notYet = (ids: readonly string[]) =>
+    new NotYet(`waiting for the signing requests ${ids.join(', ')} of instance "${instanceId}"`, pollMs, {
+      missing: ids,
+    });
+  if (missing.length > 0) throw notYet(missing);
   const read = await Promise.all(
     [...profiles, ...more].map(async (profile) => {
       const key = keys.request(profile.id);
-      const name = { bucket, key };
-      return { profile, csr: there.has(key) ? await readObject(s3, name, signal, 16_384) : undefined };
+      const csr = there.has(key) ? await readObject(s3, { bucket, key }, signal, 16_384) : undefined;
+      if (csr === undefined && !more.includes(profile)) throw notYet([profile.id]);
+      return csr ? [{ profile, csr }] : [];
     }),
   );
-  const missing = read
-    .filter(({ csr, profile }) => csr === undefined && !more.includes(profile))
-    .map(({ profile }) => profile.id);
-  if (missing.length > 0) {
-    throw new NotYet(
-      `waiting for the signing requests ${missing.join(', ')} of instance "${instanceId}"`,
-      pollMs,
-      { missing },
-    );
-  }
-  return read.flatMap(({ profile, csr }) => (csr ? [{ profile, csr }] : []));
+  return read.flat();
 }

@@ -22,7 +22,7 @@ echo "$NONCE" >index.html
 cat >cgi-bin/resolve <<'END'
 #!/bin/sh
 printf 'Content-Type: text/plain\r\n\r\n'
-nslookup -type=a "$QUERY_STRING" 2>&1
+nslookup -type=a -timeout=2 -retry=10 "$QUERY_STRING" 2>&1
 END
 chmod 755 cgi-bin/resolve
 exec httpd -f -p ${port} -h /tmp/www`;

@@ -4,6 +4,7 @@ import {
   DescribeVolumesCommand,
   type BlockDeviceMapping,
   type EC2Client,
+  type Image,
 } from '@aws-sdk/client-ec2';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { Volume } from '../../domain/volume.ts';
@@ -53,11 +54,23 @@ async function rootMapping(
   { encrypted, volume = {} }: NonNullable<Plan['root']>,
   signal: AbortSignal,
 ): Promise<BlockDeviceMapping> {
-  const command = new DescribeImagesCommand({ ImageIds: [imageId] });
-  const image = given((await ec2.send(command, { abortSignal: signal })).Images?.[0], 'Images');
+  const image = await imageOf(ec2, imageId, signal);
   const DeviceName = given(image.RootDeviceName, 'RootDeviceName');
   const least = image.BlockDeviceMappings?.find((one) => one.DeviceName === DeviceName)?.Ebs?.VolumeSize ?? 0;
   return { DeviceName, Ebs: { ...ebs(encrypted, volume), VolumeSize: Math.max(least, volume.sizeGib ?? 0) } };
+}
+
+/** The last that a client has asked for: the volumes of an image never change, and many machines are started from one. */
+const lastImage = new WeakMap<EC2Client, Image>();
+
+async function imageOf(ec2: EC2Client, imageId: string, signal: AbortSignal): Promise<Image> {
+  const last = lastImage.get(ec2);
+  if (last?.ImageId === imageId) return last;
+  const command = new DescribeImagesCommand({ ImageIds: [imageId] });
+  const image = given((await ec2.send(command, { abortSignal: signal })).Images?.[0], 'Images');
+  // One that is still being made does not say all of them.
+  if (image.State === 'available') lastImage.set(ec2, image);
+  return image;
 }
 
 const ebs = (encrypted: boolean, volume: Volume) => ({

@@ -54,7 +54,7 @@ export const imageEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, Ref> =>
     const orphans = orphansAmong(await snapshotsOf(ec2, ownerFilters(owner), signal), lists.flat());
     return [
       ...found,
-      ...orphans.map((ref) => ({ ref, owned: true, attempt: 0, mismatch: [], leaving: true })),
+      ...orphans.map((ref) => ({ ref, owned: true, attempt: 0, mismatch: [], leaving: true, stalled: true })),
     ];
   },
 

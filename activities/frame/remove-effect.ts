@@ -31,14 +31,15 @@ export async function removeAll<K extends Kind>(
       isKnown(one) ? one.owned || one.mismatch.length > 0 : one.owned && one.mismatch.length === 0,
     );
   };
-  const mine = (await look()).map(({ ref }) => ref);
+  const mine = await look();
+  const staying = mine.filter(({ leaving, stalled }) => !leaving || stalled).map(({ ref }) => ref);
   // Without our tags it is not found by them, and is there all the same. What has a name only is another's then.
   const isHidden = input.known && resources[kind].identity !== 'name' && mine.length === 0;
-  for (const ref of isHidden && input.known ? [input.known] : mine) {
+  for (const ref of isHidden && input.known ? [input.known] : staying) {
     beat();
     await effect.remove(ref, plan, context);
   }
-  const left = mine.length === 0 ? [] : await look();
+  const left = staying.length === 0 ? mine : await look();
   const others = left.filter((one) => !one.owned);
   if (others.length > 0 && effect.leftovers !== 'with its parent')
     throw foreignResource('delete', kind, others, input.owner);
