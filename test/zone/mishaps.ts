@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from '../../sandbox/network/commands.ts';
 import { endProcesses } from '../../sandbox/processes.ts';
 import { bornAt, entering, inside, reboot, type Machine } from '../system/machines.ts';
-import { good, sandbox, until } from '../system/person.ts';
+import { front, good, sandbox, until } from '../system/person.ts';
 
 export type Machines = Readonly<Record<'border' | 'director' | 'worker', Machine>>;
 
@@ -13,11 +13,12 @@ export type Machines = Readonly<Record<'border' | 'director' | 'worker', Machine
 const LASTS_MS = 15_000;
 
 const processes = (...names: string[]) => sandbox().processes.filter(({ name }) => names.includes(name));
-const kill = (machine: Machine, ...units: string[]) =>
-  inside(machine, 'systemctl', 'kill', '--signal=KILL', '--kill-whom=main', ...units);
+export const send = (signal: string, machine: Machine, ...units: string[]) =>
+  inside(machine, 'systemctl', 'kill', `--signal=${signal}`, '--kill-whom=main', ...units);
+const kill = (machine: Machine, ...units: string[]) => send('KILL', machine, ...units);
 
 /** The computer's own `nft`, in the network of a machine. */
-const nft = (machine: Machine, commands: string) =>
+export const nft = (machine: Machine, commands: string) =>
   run('nsenter', [...entering(machine)[1].slice(0, 2), '--net', 'nft', commands]);
 
 export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<unknown>>> = {
@@ -42,6 +43,16 @@ export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<un
         ...['zone-worker', 'border-agent', 'haproxy', 'api-proxy'].map((unit) => `zonewright-${unit}`),
       ),
     ]),
+  'a kubelet stands still': async ({ worker }) => {
+    await send('STOP', worker, 'kubelet');
+    await sleep(LASTS_MS);
+    await send('CONT', worker, 'kubelet');
+  },
+  'the availability zone of director and worker is cut off': async ({ director, worker }) => {
+    await front().links([director.id, worker.id], false);
+    await sleep(LASTS_MS);
+    await front().links([director.id, worker.id], true);
+  },
   'the director hears the border, which hears no answer': async ({ border, director }) => {
     const chain = `chain in { type filter hook input priority -10; ip saddr ${director.privateIp} drop; }`;
     await nft(border, `table ip mishap { ${chain}; }`);

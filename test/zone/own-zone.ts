@@ -30,6 +30,15 @@ export const lookup = (): LookupFunction => {
     );
 };
 
+/** Layers that `zone health` does not call healthy, each with its first problem. */
+export async function illsOf(zone: string): Promise<string[]> {
+  const { code, stdout, stderr } = await run('zone', 'health', zone, '--json');
+  const { layers = assert.fail(stdout + stderr) } = JSON.parse(stdout) as { layers?: LayerHealth[] };
+  const ill = layers.filter(({ state }) => state !== 'healthy');
+  assert.equal(code, ill.length === 0 ? 0 : 1);
+  return ill.map(({ layer, problems }) => `${layer}: ${problems[0]}`);
+}
+
 /** Values of a zone's file by their paths: `border.count`. */
 type Changes = Readonly<Record<string, unknown>>;
 
@@ -83,21 +92,13 @@ export class OwnZone {
     return (await machinesOf(this.name, name)).get(name) ?? assert.fail(`${name} does not run`);
   }
 
-  /** The service of the examples. */
-  async serve(instances: number): Promise<void> {
+  /** The service of the examples. @param more an attribute of it, in one line */
+  async serve(instances: number, more = ''): Promise<void> {
     const text = readFileSync(join(root, 'examples/services.yml'), 'utf8')
-      .replace('instances: 5', `instances: ${instances}`)
+      .replace('instances: 5', `instances: ${instances}\n  ${more}`)
       .replace('available: 4', `available: ${instances - 1}`);
-    await good(
-      'service',
-      'apply',
-      this.#write('services.yml', text),
-      '--zone',
-      this.name,
-      '--yes',
-      '--soak',
-      '1s',
-    );
+    const file = this.#write('services.yml', text);
+    await good('service', 'apply', file, '--zone', this.name, '--yes', '--soak', '1s');
   }
 
   /** People who ask it by the name of all borders. */
@@ -111,18 +112,9 @@ export class OwnZone {
     });
   }
 
-  /** Layers that `zone health` does not call healthy, each with its first problem. */
-  async ills(): Promise<string[]> {
-    const { code, stdout, stderr } = await run('zone', 'health', this.name, '--json');
-    const { layers = assert.fail(stdout + stderr) } = JSON.parse(stdout) as { layers?: LayerHealth[] };
-    const ill = layers.filter(({ state }) => state !== 'healthy');
-    assert.equal(code, ill.length === 0 ? 0 : 1);
-    return ill.map(({ layer, problems }) => `${layer}: ${problems[0]}`);
-  }
-
   async heals(): Promise<void> {
     const isHealthy = async () => {
-      assert.deepEqual(await this.ills(), []);
+      assert.deepEqual(await illsOf(this.name), []);
       return true;
     };
     await until(`${this.name} to be healthy`, 300, isHealthy, 5_000);

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Explanation } from '../../domain/explain.ts';
 import { bornAt, inside, kubectl, machinesOf, powerCut, reboot } from '../system/machines.ts';
 import { front, good, json, run, until } from '../system/person.ts';
-import { OwnZone } from './own-zone.ts';
+import { illsOf, OwnZone } from './own-zone.ts';
 import { killOwn } from './web-service.ts';
 
 suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
@@ -116,20 +116,21 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
       off.some(({ machine }) => machine === 'worker-2'),
     );
     t.diagnostic(`reported after ${reported} s`);
-    assert.match((await zone.ills()).join('\n'), /^kubelets: worker-2: no answer/m);
+    assert.match((await illsOf(zone.name)).join('\n'), /^kubelets: worker-2: no answer/m);
     await killedDuring(`replace-${zone.name}-worker-2`, replaced(2));
     assert.equal(await running(), ALL.replace('worker-2', 'worker-3'));
     await zone.heals();
   });
 
   test('an availability zone is cut off: nothing is replaced, and people are asked', async (t) => {
-    await killOwn('workers');
     const ids = await Promise.all(
       ['director-1', 'worker-1'].map(async (name) => (await zone.machine(name)).id),
     );
     await front().links(ids, false);
     t.after(() => front().links(ids, true));
     await zone.watchSays('what is wrong', ({ because = '' }) => because.includes('one availability zone'));
+    await zone.watchSays('that EC2 agrees', ({ off }) => off.every((one) => one.witnesses?.includes('EC2')));
+    await killOwn('workers');
     const asks = async () => {
       const id =
         /"(replace-[\w-]+)"/.exec((await good('op', 'list', '--json')).stdout)?.[1] ??
