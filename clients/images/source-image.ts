@@ -19,6 +19,9 @@ export interface SourceImage {
   readonly agents?: readonly string[];
 }
 
+/** What can be said of an image before it is baked, too. */
+export type ImageFacts = Pick<SourceImage, 'architecture'>;
+
 type Ec2 = Pick<AwsClients, 'ec2'>;
 
 /** An account, or what AWS calls some of them; then a name, in which `*` and `?` are wildcards. */

@@ -4,7 +4,7 @@ import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { JOINING_ROLES, planJoin, type JoinPlan, type JoinRequest } from '../../domain/zone/join.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { findZoneImage } from '../images/source-image.ts';
+import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
 import { placeMachines } from '../offers.ts';
 import { readPrices } from '../prices.ts';
 import { mustHaveQuota, needsOf } from '../quotas.ts';
@@ -46,14 +46,19 @@ export async function prepareNodeJoins(
   });
 }
 
-/** What was there when the zone was created may be gone, or never was where the next slot is. */
+/**
+ * What was there when the zone was created may be gone, or never was where the next slot is.
+ *
+ * @param known what is known of their image already: one that is still to be baked cannot be looked at
+ */
 export async function mustBeOffered(
   aws: AwsClients,
   { zone, imageId, spec }: ZoneManifest,
   plans: readonly JoinPlan[],
+  known?: ImageFacts,
 ): Promise<void> {
   if (plans.length === 0) return;
-  const image = await findZoneImage(aws, imageId, spec);
+  const image = known ?? (await findZoneImage(aws, imageId, spec));
   if ('expected' in image)
     throw new InvalidInput(`zone "${zone}"`, [{ path: 'image', value: imageId, expected: image.expected }]);
   const machines = plans.map(({ machine }) => ({ ...machine, path: `${machine.name}: instanceType` }));

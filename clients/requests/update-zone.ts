@@ -1,5 +1,4 @@
 import { withAws } from '../../connections/aws.ts';
-import { InvalidInput } from '../../domain/errors.ts';
 import { isSame } from '../../domain/same.ts';
 import type { JoinPlan } from '../../domain/zone/join.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
@@ -32,29 +31,23 @@ export async function prepareUpdateZone(
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {
     // A recipe makes another image with each release, and nobody who wants a worker more wants all of them anew.
-    const { imageId, bake } =
+    const found =
       !image && isSame(spec.image, manifest.spec.image)
-        ? { imageId: manifest.imageId, bake: undefined }
+        ? undefined
         : await imageOf(context, aws, read, file, { resolveTool, onProgress });
+    const imageId = found === undefined ? manifest.imageId : (found.imageId ?? UNBAKED);
     const planned = (id: string) => planUpdate(manifest, { spec, imageId: id }, nodeUserData);
+    const update = planned(imageId);
+    const joins = update.moves.flatMap(({ join = [] }) => join);
+    await mustBeOffered(aws, { ...manifest, imageId }, joins, found);
+    await mustHaveRoom(aws, sources, manifest, addedBy(update));
     const request = (id: string, plan = planned(id)) =>
       requestOf(manifest, { spec, imageId: id }, plan, context.store.bucket, prices);
-    if (imageId === undefined) {
-      if (bake === undefined)
-        throw new InvalidInput(file, [{ path: 'image', value: spec.image, expected: 'one' }]);
-      const first = bakeRequest(sources, bake);
-      const unbaked = request(UNBAKED);
-      const plan = unbaked.plan.replaceAll(UNBAKED, `to be baked first (${first.id})`);
-      return { ...unbaked, plan, needs: { bake: first, then: ({ imageId: id }) => request(id) } };
-    }
-    const update = planned(imageId);
-    await mustBeOffered(
-      aws,
-      { ...manifest, imageId },
-      update.moves.flatMap(({ join = [] }) => join),
-    );
-    await mustHaveRoom(aws, sources, manifest, addedBy(update));
-    return request(imageId, update);
+    const asked = request(imageId, update);
+    if (found?.bake === undefined || found.imageId !== undefined) return asked;
+    const bake = bakeRequest(sources, found.bake);
+    const plan = asked.plan.replaceAll(UNBAKED, `to be baked first (${bake.id})`);
+    return { ...asked, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
   });
 }
 

@@ -39,6 +39,7 @@ import { manifestKey, newManifest } from '../../domain/zone/manifest.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
 import type { Cloud } from '../activities/emulator.ts';
+import { activeZone } from '../decisions/zones.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { freshPerson } from './cli.ts';
 import type { CliResult } from './cli.ts';
@@ -563,4 +564,36 @@ test('an image without the agents that a zone asks for is refused, by id and by 
     const without = await plan(false);
     assert.equal(without.code, 0, without.stderr);
   }
+});
+
+/** Zone 9 as its creation leaves it, and the plan of an update to its file with changes. */
+async function updatable(t: TestContext, imageId: string = cloud.front.sourceImageId) {
+  const { folder, run } = person(t);
+  const file = (changes: object) =>
+    zoneFile(folder, (spec) => Object.assign(spec, { zone: 9, image: { id: imageId } }, changes));
+  const world = activeZone((await readZoneSpec(file({}))).spec);
+  const manifest = JSON.parse(JSON.stringify(world.manifest).replaceAll(IMAGE, imageId)) as ZoneManifest;
+  await put(manifestKey('zone09'), manifest);
+  /** A recipe that nobody has baked. */
+  const unbaked = (more: object = {}) => {
+    const source = { image: cloud.front.sourceImageId };
+    writeFileSync(
+      join(folder, 'recipe.yaml'),
+      stringify({ name: 'tiny', instanceType: 't3.small', source, ...more }),
+    );
+    return { image: { recipe: '.' } };
+  };
+  const plan = (changes: object, ...options: string[]) =>
+    run('zone', 'update', file(changes), '--plan', ...options);
+  return { world, manifest, run, file, unbaked, plan };
+}
+
+test('an update is refused what AWS does not have, also while its image is still to be baked', async (t) => {
+  const { unbaked, plan } = await updatable(t);
+  const withWorkers = (instanceType: string, count = 2) =>
+    plan({ ...unbaked(), workers: [{ instanceType, count }] });
+  assert.match((await withWorkers('t3.medium')).stdout, /to be baked first/);
+  assert.match((await withWorkers('t9.huge')).stderr, /"t9\.huge" — expected an instance type that/);
+  assert.match((await withWorkers('t4g.medium')).stderr, /"t4g\.medium" — expected a type for x86_64/);
+  assert.match((await withWorkers('t3.medium', 129)).stderr, /quota of /);
 });
