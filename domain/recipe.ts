@@ -102,6 +102,12 @@ export const recipeSchema = z.strictObject({
 export type Recipe = z.output<typeof recipeSchema>;
 export type RecipeFile = Recipe['files'][number];
 
+/** `1.36`: what its boot test expects of the kubelet, so that no verified image has another; undefined where it expects none. */
+export const kubernetesOf = ({ test }: Pick<Recipe, 'test'>): string | undefined =>
+  test.commands
+    .filter(({ run }) => /(^|\/)kubelet --version$/.test(run))
+    .flatMap(({ expect = '' }) => /\bv?(1\.\d+)/.exec(expect)?.[1] ?? [])[0];
+
 /** What a recipe takes from elsewhere: as far as it can be read, whatever else is wrong with the recipe. */
 export const recipeSources = z
   .object({

@@ -2,7 +2,7 @@ import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import type { Extra, Recipe } from '../../domain/recipe.ts';
+import { kubernetesOf, type Extra, type Recipe } from '../../domain/recipe.ts';
 import { mustBeAccount } from '../account.ts';
 import { mustHaveQuota } from '../quotas.ts';
 import { placeMachines } from '../offers.ts';
@@ -65,6 +65,7 @@ export async function requestBake(
   const { accountId, sourceImage, availabilityZone } = await withAws(context, (aws) =>
     askAws(context, aws, `${folder}/recipe.yaml`, source, { architecture, ...builder }),
   );
+  const kubernetes = kubernetesOf(recipe);
   const content: BakeContent = {
     accountId,
     region: context.aws.region,
@@ -73,6 +74,7 @@ export async function requestBake(
       ...{ name, digest, archiveSha256, architecture, instanceType, options: imageOptions },
       ...(rootVolume && { rootVolume }),
       ...(lacks.length > 0 && { lacks: [...lacks] }),
+      ...(kubernetes !== undefined && { kubernetes }),
     },
   };
   const { environment, store } = context;

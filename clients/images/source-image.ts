@@ -1,10 +1,11 @@
 import type { DescribeImagesCommandInput, Image } from '@aws-sdk/client-ec2';
 import { loadEc2, type AwsClients } from '../../connections/aws.ts';
 import { AGENTS } from '../../domain/agents.ts';
-import { AGENTS_TAG } from '../../domain/image/plan.ts';
+import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/plan.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
 import { everything } from '../../domain/pages.ts';
 import type { ZoneSpec } from '../../domain/zone/spec.ts';
+import { otherKubernetes } from '../../domain/zone/versions.ts';
 
 const { paginateDescribeImages } = loadEc2();
 
@@ -17,10 +18,12 @@ export interface SourceImage {
   readonly architecture: string;
   /** Names of the agents in it, where a bake made it. */
   readonly agents?: readonly string[];
+  /** Minor version, where it says so. */
+  readonly kubernetes?: string | undefined;
 }
 
 /** What can be said of an image before it is baked, too. */
-export type ImageFacts = Pick<SourceImage, 'architecture'>;
+export type ImageFacts = Pick<SourceImage, 'architecture' | 'kubernetes'>;
 
 type Ec2 = Pick<AwsClients, 'ec2'>;
 
@@ -61,15 +64,18 @@ const imagesOf = ({ ec2 }: Ec2, request: DescribeImagesCommandInput): Promise<Im
 const isBootable = ({ State, RootDeviceType }: Image): boolean =>
   State === 'available' && RootDeviceType === 'ebs';
 
-/** An image that machines of a zone boot from, by its id, or what is expected instead: with all agents that it asks for. */
+/** An image that machines of a zone boot from, by its id, or what is expected instead: with its Kubernetes and all agents that it asks for. */
 export async function findZoneImage(
   aws: Ec2,
   id: string,
   spec: ZoneSpec,
 ): Promise<SourceImage | { readonly expected: string }> {
   const image = await findSourceImage(aws, id);
-  if ('expected' in image || image.agents === undefined) return image;
-  const { agents } = image;
+  if ('expected' in image) return image;
+  const { agents, kubernetes } = image;
+  const expected = otherKubernetes(kubernetes, spec.kubernetes.version);
+  if (expected !== undefined) return { expected };
+  if (agents === undefined) return image;
   const isWanted = ({ onlyIfTold, settings }: Agent): boolean =>
     !onlyIfTold || Boolean((spec as Readonly<Record<string, unknown>>)[settings?.key ?? '']);
   const lacking = Object.entries(AGENTS).flatMap(([name, agent]) =>
@@ -81,11 +87,21 @@ export async function findZoneImage(
   };
 }
 
+/** Versions of Kubernetes by the ids of images; none of those that are gone, or do not say it. */
+export async function kubernetesIn(
+  aws: Ec2,
+  ids: readonly string[],
+): Promise<Map<string, string | undefined>> {
+  const images = await imagesOf(aws, { Filters: [{ Name: 'image-id', Values: [...new Set(ids)] }] });
+  return new Map(images.map(sourceImage).map(({ id, kubernetes }) => [id, kubernetes]));
+}
+
 const sourceImage = (image: Image): SourceImage => ({
   id: image.ImageId ?? '',
   name: image.Name ?? '',
   owner: image.OwnerId ?? '',
   architecture: image.Architecture ?? '',
+  kubernetes: image.Tags?.find(({ Key }) => Key === KUBERNETES_TAG)?.Value,
   ...agentsIn(image),
 });
 

@@ -22,6 +22,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findImage } from '../images/catalog.ts';
 import { table } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
+import { mustKeepSkew } from '../zones/skew.ts';
 import { joinedText } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
@@ -58,6 +59,7 @@ export async function prepareJoinScript(
   const { name, podCidr } = plan.machine;
   const folder = out ?? `join-${plan.zone}-${name}`;
   mustBePossible(folder, expires);
+  await withAws(context, (aws) => mustKeepSkew(aws, manifest, [plan]));
   return operationRequest({
     type: 'NodeJoin',
     id: `join-${plan.zone}-${name}`,

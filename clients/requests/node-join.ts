@@ -53,14 +53,16 @@ export async function prepareNodeJoins(
  */
 export async function mustBeOffered(
   aws: AwsClients,
-  { zone, imageId, spec }: ZoneManifest,
+  manifest: ZoneManifest,
   plans: readonly JoinPlan[],
   known?: ImageFacts,
 ): Promise<void> {
   if (plans.length === 0) return;
+  const { zone, imageId, spec } = manifest;
   const image = known ?? (await findZoneImage(aws, imageId, spec));
   if ('expected' in image)
     throw new InvalidInput(`zone "${zone}"`, [{ path: 'image', value: imageId, expected: image.expected }]);
+  await (await import('../zones/skew.ts')).mustKeepSkew(aws, manifest, plans, image.kubernetes);
   const machines = plans.map(({ machine }) => ({ ...machine, path: `${machine.name}: instanceType` }));
   await placeMachines(aws, `zone "${zone}"`, image.architecture, machines);
 }

@@ -8,11 +8,12 @@ import { planZone } from '../../domain/zone/plan.ts';
 import type { ZonePlan } from '../../domain/zone/plan.ts';
 import type { Naming } from '../../domain/zone/naming.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec.ts';
+import { otherKubernetes } from '../../domain/zone/versions.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { findVerified } from '../images/catalog.ts';
-import { findZoneImage } from '../images/source-image.ts';
+import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
 import { mustBePlaced } from './place.ts';
 import { requestBake } from '../images/request-bake.ts';
 import type { BakeRequest } from '../images/request-bake.ts';
@@ -66,7 +67,7 @@ export async function prepareZone(
   const [known] = await Promise.all([factsOf(context, aws), mustBeTrusted(context)]);
   const rendered = resources.map(({ name, digest, kinds }) => ({ name, digest, kinds }));
   const facts = { ...known, ...(rendered.length === 0 ? {} : { resources: rendered }) };
-  const [naming, { architecture, ...image }] = await Promise.all([
+  const [naming, { architecture, kubernetes: _, ...image }] = await Promise.all([
     namingOf(context, aws, facts.accountId, zoneDomain(spec)),
     imageOf(context, aws, read, file, options),
   ]);
@@ -137,9 +138,9 @@ export function refuseOtherPlace(
   if (issues.length > 0) throw new InvalidInput(file, issues);
 }
 
-interface FoundImage extends Pick<PreparedZone, 'bake' | 'imageId' | 'imageOwner'> {
-  readonly architecture: string;
-}
+type FoundImage = Pick<PreparedZone, 'bake' | 'imageId' | 'imageOwner'> & ImageFacts;
+
+const factsIn = ({ architecture, kubernetes }: ImageFacts): ImageFacts => ({ architecture, kubernetes });
 
 /** The image that a zone's file names, or the bake that must come first. @throws {InvalidInput} where there is none */
 export async function imageOf(
@@ -152,13 +153,13 @@ export async function imageOf(
   const { id, digest } = spec.image;
   if (id !== undefined) {
     const found = await findZoneImage(aws, id, spec);
-    if ('id' in found) return { architecture: found.architecture, imageId: id, imageOwner: found.owner };
+    if ('id' in found) return { ...factsIn(found), imageId: id, imageOwner: found.owner };
     throw new InvalidInput(file, [{ path: 'image.id', value: id, expected: found.expected }]);
   }
   if (digest !== undefined) {
     const verified = await findVerified(aws, { recipeDigest: digest });
     const found = verified && (await findZoneImage(aws, verified.id, spec));
-    if (found && 'id' in found) return { architecture: found.architecture, imageId: found.id };
+    if (found && 'id' in found) return { ...factsIn(found), imageId: found.id };
     const none = 'the recipe digest of a verified image, as "zonewright image list --json" shows it';
     throw new InvalidInput(file, [
       { path: 'image.digest', value: digest, expected: found?.expected ?? none },
@@ -172,9 +173,12 @@ export async function imageOf(
     ...(context.sourceImage === undefined ? {} : { defaultSource: context.sourceImage }),
     ...(onProgress === undefined ? {} : { onProgress }),
   });
+  const facts = factsIn(bake.input.content.recipe);
+  const expected = otherKubernetes(facts.kubernetes, spec.kubernetes.version);
+  if (expected !== undefined)
+    throw new InvalidInput(file, [{ path: 'image.recipe', value: spec.image.recipe, expected }]);
   const baked = await findVerified(aws, { bake: bakeId(bake.input.content) });
-  const { architecture } = bake.packed.recipe;
-  return { architecture, bake, ...(baked === undefined ? {} : { imageId: baked.id }) };
+  return { ...facts, bake, ...(baked === undefined ? {} : { imageId: baked.id }) };
 }
 
 /** The plan of a prepared zone, with the image that it has or that was baked for it. */

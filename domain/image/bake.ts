@@ -23,6 +23,8 @@ export const bakeContentSchema = z.strictObject({
     options: z.strictObject({ encrypted: z.boolean(), imdsV2Only: z.boolean() }),
     /** What zones may ask for and the recipe would have, but was left out; nothing without it. */
     lacks: z.array(z.enum(EXTRAS)).optional(),
+    /** Minor version, `1.36`, where the recipe says it. */
+    kubernetes: z.string().optional(),
   }),
 });
 export type BakeContent = z.output<typeof bakeContentSchema>;

@@ -9,6 +9,8 @@ import { GROUP, PROFILE, ROUTE, RULES, SUBNET, surroundings, type Surroundings }
 
 /** Agents that are in an image with their programs: other versions have others, and not every zone needs all. */
 export const AGENTS_TAG = 'zonewright:agents';
+/** Minor version of its Kubernetes, `1.36`; images of earlier versions have none. */
+export const KUBERNETES_TAG = 'zonewright:kubernetes';
 
 export const BUILDER: StepName<'instance'> = 'builder';
 export const IMAGE: StepName<'image'> = 'image';
@@ -91,6 +93,7 @@ const lineage = (id: string, { sourceImageId, recipe }: BakeContent): Record<str
   'zonewright:source-image': sourceImageId,
   'zonewright:architecture': recipe.architecture,
   [AGENTS_TAG]: agentsIn(recipe).join(' '),
+  ...(recipe.kubernetes === undefined ? {} : { [KUBERNETES_TAG]: recipe.kubernetes }),
 });
 
 const agentsIn = ({ lacks = [] }: BakeContent['recipe']): readonly string[] => {

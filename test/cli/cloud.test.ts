@@ -597,3 +597,40 @@ test('an update is refused what AWS does not have, also while its image is still
   assert.match((await withWorkers('t4g.medium')).stderr, /"t4g\.medium" — expected a type for x86_64/);
   assert.match((await withWorkers('t3.medium', 129)).stderr, /quota of /);
 });
+
+const ofKubernetes = (version: string) =>
+  registerImage(`kubernetes-${version}`, { 'zonewright:kubernetes': version });
+
+test('an image of another Kubernetes than the file says is refused, baked or not', async (t) => {
+  const { run, file, unbaked, plan } = await updatable(t);
+  const image = { id: await ofKubernetes('1.37') };
+  const expected = 'expected an image of Kubernetes 1.36, as "kubernetes.version" says: this one has 1.37';
+  const recipe = unbaked({
+    test: { commands: [{ run: 'kubelet --version', expect: 'Kubernetes v1.37.1' }] },
+  });
+  for (const changes of [{ image }, recipe])
+    for (const { code, stderr } of [
+      await plan(changes),
+      await run('zone', 'plan', file({ ...changes, zone: 10 })),
+    ]) {
+      assert.equal(code, 2);
+      assert.ok(stderr.includes(expected), stderr);
+    }
+});
+
+test('an update skips no minor version, and after one that was aborted no kubelet overtakes', async (t) => {
+  const [ancient = '', old = '', id = ''] = await Promise.all(['1.34', '1.35', '1.36'].map(ofKubernetes));
+  const far = await (await updatable(t, ancient)).plan({ image: { id } });
+  assert.match(far.stderr, /expected Kubernetes 1\.34 to 1\.35, not 1\.36, since director-0 has 1\.34/);
+  const { manifest, run, plan } = await updatable(t, old);
+  await put(manifestKey('zone09'), { ...manifest, imageId: id });
+  for (const command of [
+    ['node', 'join', 'zone09', '--role', 'worker'],
+    ['node', 'replace', 'zone09', 'worker-0'],
+  ]) {
+    const { stderr } = await run(...command, '--plan');
+    assert.match(stderr, /1\.32 to 1\.35, not 1\.36, since director-0 has 1\.35: no kubelet is newer/);
+  }
+  const finished = await plan({ image: { id } });
+  assert.equal(finished.code, 0, finished.stderr);
+});

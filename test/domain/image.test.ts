@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { AGENTS } from '../../domain/agents.ts';
 import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
-import { AGENTS_TAG, planBake } from '../../domain/image/plan.ts';
+import { AGENTS_TAG, KUBERNETES_TAG, planBake } from '../../domain/image/plan.ts';
+import { kubernetesOf, recipeSchema } from '../../domain/recipe.ts';
+import { parseYaml } from '../../domain/yaml.ts';
 import { dependenciesOf, layersOf, type PlannedStep } from '../../domain/plan.ts';
 import { storeKeys } from '../../domain/store-keys.ts';
 
@@ -96,4 +99,14 @@ test('an image names the agents that it has programs of', () => {
   assert.ok(left.includes('sign-in') && left.includes('presence'));
   for (const agent of ['prometheus', 'alertmanager', 'pod-logs']) assert.ok(!left.includes(agent), agent);
   assert.ok(!agents(['signIn'])?.includes('sign-in'));
+});
+
+test('an image names the Kubernetes that its recipe tests for', async () => {
+  const file = new URL('../../examples/images/zone/recipe.yaml', import.meta.url);
+  const kubernetes = kubernetesOf(recipeSchema.parse(parseYaml(await readFile(file, 'utf8'), 'recipe.yaml')));
+  assert.equal(kubernetes, '1.36');
+  const recipe = { ...content.recipe, kubernetes };
+  const [image] = planBake({ ...input, content: { ...content, recipe } }).image;
+  assert.equal((image!.plan as { lineage: Record<string, string> }).lineage[KUBERNETES_TAG], '1.36');
+  assert.ok(!JSON.stringify(plan).includes(KUBERNETES_TAG));
 });
