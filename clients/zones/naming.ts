@@ -10,12 +10,13 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { DnsLookup, type DnsSettings } from '../../connections/dns-lookup.ts';
 import { delegatedTo, nearestServed, parentOf } from '../../domain/dns.ts';
 import { plainName } from '../../domain/dns-names.ts';
-import { ZonewrightError, type InputIssue } from '../../domain/errors.ts';
+import { InvalidInput, ZonewrightError, type InputIssue } from '../../domain/errors.ts';
 import { allPages } from '../../domain/pages.ts';
 import {
   delegationRecord,
   delegationSetReference,
   hostedIndices,
+  parentIssues,
   type DelegationSet,
   type Naming,
 } from '../../domain/zone/naming.ts';
@@ -24,7 +25,26 @@ import { callerOf } from '../account.ts';
 
 type Aws = Pick<AwsClients, 'route53'>;
 
-export async function delegationSetOf({ route53 }: Aws, accountId: string): Promise<DelegationSet | null> {
+/** @throws {InvalidInput} where Route 53 would refuse the zone's hosted zone, or nobody could delegate it */
+export async function namingOf(
+  context: ZonewrightContext,
+  aws: AwsClients,
+  accountId: string,
+  domain: string,
+  file: string,
+): Promise<Naming> {
+  const set = await delegationSetOf(aws, accountId);
+  const [naming, issues] = await Promise.all([
+    nameZone(context.dns, domain, set),
+    conflictIssues(aws, domain, set),
+  ]);
+  if (issues.length > 0) throw new InvalidInput(`account ${accountId}`, issues);
+  const missing = parentIssues(naming);
+  if (missing.length > 0) throw new InvalidInput(file, missing);
+  return naming;
+}
+
+async function delegationSetOf({ route53 }: Aws, accountId: string): Promise<DelegationSet | null> {
   const sets = await allPages(async (Marker) => {
     const page = await route53.send(new ListReusableDelegationSetsCommand({ Marker }));
     return { items: page.DelegationSets ?? [], next: page.IsTruncated ? page.NextMarker : undefined };
@@ -65,7 +85,7 @@ export async function nameZone(
  * Route 53 refuses two hosted zones that have name servers in common where one contains the other.
  * https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHostedZone.html (ConflictingDomainExists)
  */
-export async function conflictIssues(
+async function conflictIssues(
   { route53 }: Aws,
   domain: string,
   set: DelegationSet | null,

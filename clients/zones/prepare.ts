@@ -22,7 +22,7 @@ import { mustHaveQuota, needsOf, type QuotaUse } from '../quotas.ts';
 import { mustBeTrusted } from '../temporal-identity.ts';
 import { factsOf } from './facts.ts';
 import { readResources, type Rendered } from './initial-resources.ts';
-import { conflictIssues, delegationSetOf, nameZone } from './naming.ts';
+import { namingOf } from './naming.ts';
 import { readZoneSpec, type ReadZoneSpec } from './read-spec.ts';
 
 /** An id that no image has: stands in the plan for the image that is still to be baked. */
@@ -68,27 +68,11 @@ export async function prepareZone(
   const rendered = resources.map(({ name, digest, kinds }) => ({ name, digest, kinds }));
   const facts = { ...known, ...(rendered.length === 0 ? {} : { resources: rendered }) };
   const [naming, { architecture, kubernetes: _, ...image }] = await Promise.all([
-    namingOf(context, aws, facts.accountId, zoneDomain(spec)),
+    namingOf(context, aws, facts.accountId, zoneDomain(spec), file),
     imageOf(context, aws, read, file, options),
   ]);
   const quotas = await mustFitAccount(context, aws, file, { spec, facts }, architecture);
   return { spec, facts, naming, quotas, resources, ...image };
-}
-
-/** @throws {InvalidInput} where Route 53 would refuse the zone's hosted zone */
-async function namingOf(
-  context: ZonewrightContext,
-  aws: AwsClients,
-  accountId: string,
-  domain: string,
-): Promise<Naming> {
-  const set = await delegationSetOf(aws, accountId);
-  const [naming, issues] = await Promise.all([
-    nameZone(context.dns, domain, set),
-    conflictIssues(aws, domain, set),
-  ]);
-  if (issues.length > 0) throw new InvalidInput(`account ${accountId}`, issues);
-  return naming;
 }
 
 /**

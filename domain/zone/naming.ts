@@ -1,5 +1,6 @@
 /** How the world comes to find a zone: what its parent domain says of it, what it must say, and who makes it so. */
-import type { ServedDomain } from '../dns.ts';
+import { parentOf, type ServedDomain } from '../dns.ts';
+import type { InputIssue } from '../errors.ts';
 import { zoneFileLines, type DnsRecord } from '../resources/dns-records.ts';
 import { ZONES } from './addresses.ts';
 
@@ -32,6 +33,15 @@ export interface Naming {
   readonly actual: readonly string[];
   /** Why the world could not be asked, where it could not. */
   readonly unseen?: string;
+}
+
+/** Where DNS has answered that nobody could add the zone's records: a registry delegates its domains, not names far below them. */
+export function parentIssues({ domain, parent, unseen }: Naming): InputIssue[] {
+  const value = parentOf(domain);
+  if (unseen !== undefined || parent?.name === value || parent?.name.includes('.')) return [];
+  const found = parent === null ? 'none above it has any' : `only "${parent.name}" has any`;
+  const expected = `a domain that has name servers, or lies in one that has: ${found}; register or delegate it first`;
+  return [{ path: 'environment.domain', value, expected }];
 }
 
 /** Who makes the parent name the zone's name servers: nobody has to where it does already. */

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -24,11 +26,13 @@ import {
 } from '@aws-sdk/client-route-53';
 import { parse as parseYaml, stringify } from 'yaml';
 import { valuesOf } from '../../clients/cli/values.ts';
+import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
 import { planOf } from '../../clients/zones/prepare.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { storeIssues } from '../../clients/zone-store.ts';
 import { followBakeLog } from '../../clients/images/bake-log.ts';
 import { findRecord, records, type OperationRecord } from '../../clients/operations/records.ts';
+import { loadContext } from '../../connections/contexts.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { recipeKey } from '../../domain/archive.ts';
 import { AGENTS_TAG } from '../../domain/image/plan.ts';
@@ -633,4 +637,42 @@ test('an update skips no minor version, and after one that was aborted no kubele
   }
   const finished = await plan({ image: { id } });
   assert.equal(finished.code, 0, finished.stderr);
+});
+
+/** DNS in which one domain alone has a name server: itself, which knows no other name. */
+async function worldWith(t: TestContext, domain: string) {
+  const labels = domain.split('.').map((label) => String.fromCharCode(label.length) + label);
+  const name = Buffer.from(`${labels.join('')}\0`);
+  const socket = createSocket('udp4').bind(0, '127.0.0.1');
+  t.after(() => socket.close());
+  socket.on('message', (query, { port, address }) => {
+    const isKnown = query.subarray(12, 12 + name.length).equals(name);
+    const asked = query.subarray(0, query.indexOf(0, 12) + 5);
+    const type = asked.at(-3) ?? 0;
+    const data = type === 1 ? [127, 0, 0, 1] : [0xc0, 12];
+    const record = isKnown ? [0xc0, 12, 0, type, 0, 1, 0, 0, 0, 60, 0, data.length, ...data] : [];
+    const answer = Buffer.from([...asked, ...record]);
+    answer.set([0x85, isKnown ? 0x80 : 0x83, 0, 1, 0, Number(isKnown), 0, 0, 0, 0], 2);
+    socket.send(answer, port, address);
+  });
+  await once(socket, 'listening');
+  const { port } = socket.address();
+  return { resolvers: [`127.0.0.1:${port}`], port };
+}
+
+test('a zone whose parent domain is missing is refused; one that others keep is waited for', async (t) => {
+  const { folder, env } = person(t);
+  Object.assign(process.env, env);
+  const file = zoneFile(folder, (spec) => Object.assign(spec, { zone: 10 }));
+  const unused = () => assert.fail('not needed');
+  const planIn = async (served: string) => {
+    const context = { ...loadContext(), dns: await worldWith(t, served) };
+    return prepareCreateZone({ context, temporal: unused, tool: unused, progress: unused }, file);
+  };
+  for (const served of ['elsewhere.example', 'test'])
+    await assert.rejects(
+      planIn(served),
+      /environment\.domain: "dev\.zonewright\.test" — expected a domain that has name servers/,
+    );
+  assert.match((await planIn('zonewright.test')).plan, /whoever keeps the records of zonewright\.test/);
 });
