@@ -7,7 +7,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
 import { placeMachines } from '../offers.ts';
 import { readPrices } from '../prices.ts';
-import { mustHaveQuota, needsOf } from '../quotas.ts';
+import { mustHaveQuota, needsOf, type QuotaUse } from '../quotas.ts';
 import { table } from '../terminal/output.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
@@ -73,17 +73,10 @@ export async function mustHaveRoom(
   { context }: Sources,
   { zone, made }: ZoneManifest,
   plans: readonly JoinPlan[],
-): Promise<void> {
-  if (plans.length > 0)
-    await mustHaveQuota(
-      aws,
-      context,
-      `zone "${zone}"`,
-      needsOf(
-        plans.flatMap(({ steps }) => steps),
-        made,
-      ),
-    );
+): Promise<QuotaUse[]> {
+  if (plans.length === 0) return [];
+  const steps = plans.flatMap((plan) => plan.steps);
+  return mustHaveQuota(aws, context, `zone "${zone}"`, needsOf(steps, made));
 }
 
 /** The join of one machine. */

@@ -1,5 +1,5 @@
 /** The plan of an update for people: as a diff, and as a picture. */
-import { monthlyCosts } from '../../domain/costs.ts';
+import { monthlyCosts, type Costs } from '../../domain/costs.ts';
 import type { PriceList } from '../../domain/prices.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { slotAddress } from '../../domain/zone/addresses.ts';
@@ -11,10 +11,24 @@ import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import type { UpdateMove } from '../../domain/zone/update-core.ts';
 import { updateOutline, type UpdatePlan } from '../../domain/zone/update.ts';
 import type { Fate } from '../pictures/plan.ts';
+import { quotasText, type QuotaUse } from '../quotas.ts';
 import { table } from '../terminal/output.ts';
 import { takenOverText } from './node-replace.ts';
 
-export function updateText(plan: UpdatePlan, manifest: ZoneManifest, prices: PriceList): string {
+/** What an update means beside its plan; the hash has none of it. */
+export interface Consequences {
+  /** A month. */
+  readonly costs: { readonly before: Costs; readonly after: Costs };
+  readonly quotas: readonly QuotaUse[];
+  /** Those whose machines are drained. */
+  readonly services: readonly string[];
+}
+
+export function updateText(
+  plan: UpdatePlan,
+  manifest: ZoneManifest,
+  { costs, quotas, services }: Consequences,
+): string {
   const { domain, hash, rules, moves } = plan;
   return [
     `${domain}, plan ${hash.slice(0, 12)}`,
@@ -33,8 +47,10 @@ export function updateText(plan: UpdatePlan, manifest: ZoneManifest, prices: Pri
             ['', 'machine', 'becomes', 'was'],
             moves.map((move) => [...moveRow(move), formerOf(manifest, move)]),
           ),
-          costsLine(plan, manifest, prices),
+          `costs a month: ${about(costs.before)} now, ${about(costs.after)} then`,
         ]),
+    ...(quotas.length === 0 ? [] : [`quotas: with these machines ${quotasText(quotas)}`]),
+    ...(services.length === 0 ? [] : [`drains machines of services: ${services.join(', ')}`]),
     ...(moves.some(({ remove }) => remove) ? ['cannot be undone: machines that go are terminated'] : []),
   ].join('\n');
 }
@@ -67,20 +83,23 @@ function formerOf(manifest: ZoneManifest, { join, remove }: UpdateMove): string 
   return other.join(', ') || 'of another pool, or with other disks or tenancy';
 }
 
-function costsLine({ moves }: UpdatePlan, { made, region }: ZoneManifest, prices: PriceList): string {
+export function costsOf(
+  { moves }: UpdatePlan,
+  { made, region }: ZoneManifest,
+  prices: PriceList,
+): Consequences['costs'] {
   const going = new Set(moves.flatMap(({ remove }) => remove?.parts.map(({ step }) => step) ?? []));
   const then = [
     ...made.filter(({ step }) => !going.has(step)),
     ...moves.flatMap(({ join }) => join?.steps ?? []),
   ];
-  const [before, after] = [made, then].map((parts) => {
-    const { monthly, unpriced } = monthlyCosts(parts, region, prices);
-    return monthly === null
-      ? 'unknown'
-      : `about $${Math.round(monthly)}${unpriced.length > 0 ? ` without ${unpriced.join(' and ')}` : ''}`;
-  });
-  return `costs a month: ${before} now, ${after} then`;
+  return { before: monthlyCosts(made, region, prices), after: monthlyCosts(then, region, prices) };
 }
+
+const about = ({ monthly, unpriced }: Costs): string =>
+  monthly === null
+    ? 'unknown'
+    : `about $${Math.round(monthly)}${unpriced.length > 0 ? ` without ${unpriced.join(' and ')}` : ''}`;
 
 export function fatesOf({ moves, labels }: UpdatePlan, manifest: ZoneManifest): Fate[] {
   const fates = new Map<string, Fate>();

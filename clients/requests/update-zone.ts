@@ -1,4 +1,4 @@
-import { withAws } from '../../connections/aws.ts';
+import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { isSame } from '../../domain/same.ts';
 import type { JoinPlan } from '../../domain/zone/join.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
@@ -12,10 +12,9 @@ import { bakeRequest } from './bake-ami.ts';
 import { mustBeOffered, mustHaveRoom } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
-import type { PriceList } from '../../domain/prices.ts';
 import { drawPlan } from '../pictures/plan.ts';
 import { readPrices } from '../prices.ts';
-import { fatesOf, updateText } from './update-plan.ts';
+import { costsOf, fatesOf, updateText, type Consequences } from './update-plan.ts';
 
 /** @throws {InvalidInput} naming what is wrong in the file, or cannot be changed */
 export async function prepareUpdateZone(
@@ -40,9 +39,13 @@ export async function prepareUpdateZone(
     const update = planned(imageId);
     const joins = update.moves.flatMap(({ join = [] }) => join);
     await mustBeOffered(aws, { ...manifest, imageId }, joins, found);
-    await mustHaveRoom(aws, sources, manifest, addedBy(update));
+    const consequences = {
+      costs: costsOf(update, manifest, prices),
+      quotas: await mustHaveRoom(aws, sources, manifest, addedBy(update)),
+      services: await drainedBy(update, aws, context.store.bucket, manifest),
+    };
     const request = (id: string, plan = planned(id)) =>
-      requestOf(manifest, { spec, imageId: id }, plan, context.store.bucket, prices);
+      requestOf(manifest, { spec, imageId: id }, plan, context.store.bucket, consequences);
     const asked = request(imageId, update);
     if (found?.bake === undefined || found.imageId !== undefined) return asked;
     const bake = bakeRequest(sources, found.bake);
@@ -58,12 +61,28 @@ function addedBy({ moves }: UpdatePlan): JoinPlan[] {
   return (more.length > 0 ? more : surge).slice(moves.filter(({ join }) => !join).length);
 }
 
+/** Services on workers that go; one that an earlier version has placed nowhere may be on any. */
+async function drainedBy(
+  { moves }: UpdatePlan,
+  aws: AwsClients,
+  bucket: string,
+  manifest: ZoneManifest,
+): Promise<string[]> {
+  const going = moves.flatMap(({ remove }) => (remove?.role === 'worker' ? [remove.machine] : []));
+  if (going.length === 0) return [];
+  const { readGroundIn } = await import('../services/ground.ts');
+  const { recorded } = await readGroundIn(aws, bucket, manifest);
+  return Object.entries(recorded).flatMap(([service, { placement }]) =>
+    placement === undefined || going.some((machine) => machine in placement.nodes) ? [service] : [],
+  );
+}
+
 function requestOf(
   manifest: ZoneManifest,
   wanted: UpdateRequest,
   plan: UpdatePlan,
   bucket: string,
-  prices: PriceList,
+  consequences: Consequences,
 ): OperationRequest<'UpdateZone'> {
   const { zone, environment, domain } = manifest;
   const { rules, moves, hash } = plan;
@@ -74,9 +93,11 @@ function requestOf(
     type: 'UpdateZone',
     id: `update-${zone}`,
     question: `Change ${domain}?`,
-    plan: isSo ? `${domain} is as the file says` : updateText(plan, manifest, prices),
+    plan: isSo
+      ? `${domain} is as the file says, by its manifest; "zonewright zone drift ${zone}" compares that with what is there`
+      : updateText(plan, manifest, consequences),
     picture: () => drawPlan(wanted.spec, fatesOf(plan, manifest)),
-    document: plan,
+    document: { ...plan, ...consequences },
     hash,
     input: { environment, zone, bucket, ...wanted },
     ...(isDone ? { already: { zone, joined: [], removed: [] } } : {}),

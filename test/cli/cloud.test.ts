@@ -39,10 +39,12 @@ import { AGENTS_TAG } from '../../domain/image/plan.ts';
 import { LOG_AGENTS } from '../../domain/machines/kept-logs.ts';
 import { MONITORS } from '../../domain/machines/monitoring.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
+import { emptyRecord, servicesRecordKey } from '../../domain/services/record.ts';
 import { manifestKey, newManifest } from '../../domain/zone/manifest.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
 import type { Cloud } from '../activities/emulator.ts';
+import { servicesOf, withServices } from '../decisions/running-services.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { freshPerson } from './cli.ts';
@@ -675,4 +677,22 @@ test('a zone whose parent domain is missing is refused; one that others keep is 
       /environment\.domain: "dev\.zonewright\.test" — expected a domain that has name servers/,
     );
   assert.match((await planIn('zonewright.test')).plan, /whoever keeps the records of zonewright\.test/);
+});
+
+test('the plan of an update has quotas, costs and the services that are drained', async (t) => {
+  const { world, manifest, plan } = await updatable(t);
+  const { services } = withServices(world, servicesOf({ web: 'web:1' }));
+  const { zone, createdAt } = manifest;
+  await put(servicesRecordKey(zone), { ...emptyRecord(zone, createdAt, createdAt), services });
+  const larger = { workers: [{ instanceType: 'm6i.large', count: 2 }] };
+  const { stdout, stderr } = await plan(larger);
+  assert.match(stdout, /^quotas: with these machines vCPUs of .* \d+ of \d+/m, stderr);
+  assert.match(stdout, /^drains machines of services: web$/m);
+  const { costs, quotas, services: drained } = JSON.parse((await plan(larger, '--json')).stdout);
+  assert.ok(costs.after.monthly > costs.before.monthly);
+  assert.ok(quotas.length > 0);
+  assert.deepEqual(drained, ['web']);
+  const border = { ...manifest.spec.border, instanceType: 't3.medium' };
+  assert.doesNotMatch((await plan({ border })).stdout, /drains/);
+  assert.match((await plan({})).stdout, /is as the file says.*"zonewright zone drift zone09"/);
 });
