@@ -1,25 +1,13 @@
 /** Workers that are not EC2's: in a network that is connected to the VPC, joined by a script with a token that works once. */
 import { z } from 'zod';
-import { privateRange, text } from './zone/fields.ts';
+import { privateRange, proxy, text } from './zone/fields.ts';
 
 export const hostsSchema = z
   .strictObject({
     cidr: privateRange(8, 32, '192.168.10.0/24').meta({
       description: 'Their addresses: it is let in wherever workers are.',
     }),
-    proxy: z
-      .strictObject({
-        url: text(
-          /^https?:\/\/[\w.-]+(:\d+)?\/?$/,
-          'a URL without user and password, e.g. "http://proxy.example.com:3128"',
-        ),
-        except: z
-          .array(text(/^[\w./-]+$/, 'a domain or a range'))
-          .max(50)
-          .default([]),
-      })
-      .optional()
-      .meta({ description: 'By which they get packages and images of containers.' }),
+    proxy: proxy.optional().meta({ description: 'By which they get packages and images of containers.' }),
     packages: z
       .array(text(/^[a-z0-9][a-z0-9+.-]+$/, 'the name of a Debian package'))
       .max(100)

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { rootVolume } from './volume.ts';
-import { text } from './zone/fields.ts';
+import { proxy, text } from './zone/fields.ts';
 
 const absolutePath = text(
   /^\/(?!.*\/\.{1,2}(\/|$))(?!.*\/\/).*[^/]$/,
@@ -78,6 +78,12 @@ export const recipeSchema = z.strictObject({
   options: z
     .strictObject({ encrypted: z.boolean().default(true), imdsV2Only: z.boolean().default(true) })
     .prefault({}),
+  proxy: proxy
+    .optional()
+    .meta({
+      description:
+        'By which the builder gets packages and the install script downloads; the image keeps nothing of it.',
+    }),
   packages: z
     .array(text(/^[a-z0-9][a-z0-9.+-]+$/, 'the name of a Debian package'))
     .default([])

@@ -110,3 +110,15 @@ function unreadable(value: string, expected: string): string | undefined {
     return begins === undefined ? expected : `"${begins}", where a range of that size begins`;
   }
 }
+
+/** An HTTP proxy. It has no credentials: files that name it are kept in the zone store. */
+export const proxy = z.strictObject({
+  url: text(
+    /^https?:\/\/[\w.-]+(:\d+)?\/?$/,
+    'a URL without user and password, e.g. "http://proxy.example.com:3128"',
+  ),
+  except: z
+    .array(text(/^[\w./-]+$/, 'a domain or a range'))
+    .max(50)
+    .default([]),
+});

@@ -28,6 +28,16 @@ def clean(session):
         raise RuntimeError("cannot clean the image: %s came back" % ", ".join(left))
 
 
+def proxy_variables():
+    """Variables and no files, so that the image keeps nothing of it. Some programs read only upper case."""
+    proxy = json.loads((WORK / "recipe.json").read_text()).get("proxy")
+    if not proxy:
+        return {}
+    direct = ",".join(["localhost", "127.0.0.1", "169.254.169.254", *proxy["except"]])
+    variables = {"http_proxy": proxy["url"], "https_proxy": proxy["url"], "no_proxy": direct}
+    return {**variables, **{name.upper(): value for name, value in variables.items()}}
+
+
 def bake(session, params):
     WORK.mkdir(parents=True, exist_ok=True)
     machine_id = pathlib.Path(ROOT + "/etc/machine-id").read_text().strip()
@@ -36,6 +46,7 @@ def bake(session, params):
     retried(600, lambda: session.store.fetch(params["recipeKey"], archive, params["archiveSha256"]))
     files = unpack(session, archive)
     os.unlink(archive)
+    session.variables = proxy_variables()
     recipe = install(session)
     manifest = {"bakeId": params["bakeId"], "recipe": recipe["name"], "digest": params["digest"],
                 "builder": {"instanceId": metadata("meta-data/instance-id"),

@@ -19,6 +19,7 @@ class Session:
 
     def __init__(self, store, log_key, result_key):
         self.store, self.log_key, self.result_key = store, log_key, result_key
+        self.variables = {}  # for commands alone: the zone store and the metadata are asked as before
         self.lines, self.size, self.dirty, self.ended = [], 0, False, threading.Event()
         self.lock, self.started = threading.Lock(), time.monotonic()
         self.sender = threading.Thread(target=self._send, daemon=True)
@@ -36,6 +37,7 @@ class Session:
     def run(self, *command, cwd=None, timeout=None, check=True, env=None):
         """Runs a command, saying what it prints as it prints it; returns that."""
         self.say("+ " + " ".join(command))
+        env = {**(env or os.environ), **self.variables}
         process = subprocess.Popen(command, cwd=cwd, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                    stderr=subprocess.STDOUT, text=True, errors="replace")
         timer = threading.Timer(timeout, process.kill) if timeout else None

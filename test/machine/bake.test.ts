@@ -1,6 +1,6 @@
 /** The programs of bake and boot test, run by the computer's own python3 on a folder in place of a machine's root. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   existsSync,
@@ -37,7 +37,7 @@ const FAKES: Readonly<Record<string, string>> = {
   journalctl: 'printf "exec: no such file\\nMain process exited\\n"',
   // Something else has the lists the first time, as on a machine that has just booted.
   'apt-get':
-    'echo "$0 $*" >> "$CALLS"; [ "$1" = update ] && mkdir "$CALLS.lists" 2>/dev/null || exit 0; echo "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 1 (apt-get)"; exit 100',
+    'echo "$0 $*${http_proxy:+ by $http_proxy}" >> "$CALLS"; [ "$1" = update ] && mkdir "$CALLS.lists" 2>/dev/null || exit 0; echo "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 1 (apt-get)"; exit 100',
   'cloud-init': 'rm -rf "$ZONEWRIGHT_BAKE_ROOT"/var/lib/cloud/instance*; echo "$0 $*" >> "$CALLS"',
   'dpkg-query': 'for name; do :; done; [ "$name" = curl ] && printf "install ok installed"',
 };
@@ -170,6 +170,28 @@ test('a bake that fails says why, leaves its log and powers off', async () => {
   assert.equal(ended.said.at(-1), 'E: no package "x"');
   assert.ok(lastLines?.some((line) => line.includes('about to fail')));
   assert.equal(calls.at(-1), 'systemctl poweroff');
+});
+
+test('a builder installs by the proxy of its recipe, and leaves none in the image', async () => {
+  const [root, url] = [makeRoot(), 'http://proxy.invalid:3128'];
+  const packed = await pack(
+    'echo "by $https_proxy $HTTPS_PROXY but for $no_proxy"',
+    `proxy: { url: "${url}", except: [mirror.example.com] }`,
+  );
+  const calls = await runUserData(bake('bake-proxy', packed), root);
+  assert.equal((await bakeResult('bake-proxy')).ok, true, 'store and metadata are reached without it');
+  assert.ok(calls.includes(`apt-get install -y -q --no-install-recommends jq by ${url}`));
+  const log = await store.get(bakeLogKey('bake-proxy', INSTANCE));
+  assert.ok(
+    log.includes(`by ${url} ${url} but for localhost,127.0.0.1,169.254.169.254,mirror.example.com`),
+    log,
+  );
+  // What is in /run is in memory.
+  const found = spawnSync('grep', ['-rl', '--exclude-dir=run', '--exclude=calls', url, root], {
+    encoding: 'utf8',
+  });
+  assert.deepEqual([found.status, found.stdout], [1, '']);
+  await assert.rejects(pack('true', 'proxy: { url: "http://me:word@proxy" }'), /without user and password/);
 });
 
 /** More than fits into user data. */
