@@ -29,14 +29,25 @@ export async function mustBePlaced(
   await placeMachines(aws, file, architecture, machines, usable);
 }
 
-/** Zones of an environment may come to be peered. @throws {InvalidInput} where the VPC of another has some of its addresses */
+/**
+ * Zones of an environment may come to be peered. Their hosts may be in one network: an upgrade has the same range twice.
+ *
+ * @throws {InvalidInput} where the VPC of one has addresses of the other's VPC or hosts
+ */
 export function mustBeApart(file: string, spec: ZoneSpec, others: readonly ZoneManifest[]): void {
-  const value = addressesOf(spec).vpcCidr;
+  const own = addressesOf(spec).vpcCidr;
   const issues = others.flatMap(({ zone, state, spec: other }) => {
+    if (state === 'destroyed' || other.zone === spec.zone) return [];
     const { vpcCidr } = addressesOf(other);
-    if (state === 'destroyed' || other.zone === spec.zone || !overlaps(parseCidr(value), parseCidr(vpcCidr)))
-      return [];
-    return [{ path: 'network.cidr', value, expected: `a range that does not overlap ${vpcCidr} of ${zone}` }];
+    return [
+      { path: 'network.cidr', value: own, theirs: vpcCidr, whose: zone },
+      { path: 'network.cidr', value: own, theirs: other.hosts?.cidr, whose: `the hosts of ${zone}` },
+      { path: 'hosts.cidr', value: spec.hosts?.cidr, theirs: vpcCidr, whose: zone },
+    ].flatMap(({ path, value, theirs, whose }) =>
+      value !== undefined && theirs !== undefined && overlaps(parseCidr(value), parseCidr(theirs))
+        ? [{ path, value, expected: `a range that does not overlap ${theirs} of ${whose}` }]
+        : [],
+    );
   });
   if (issues.length > 0) throw new InvalidInput(file, issues);
 }

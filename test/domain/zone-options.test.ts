@@ -56,6 +56,18 @@ test('a range of its own has room for 500 workers, and is no other zone’s', ()
   mustBeApart('file', spec, [{ ...zone(), state: 'destroyed' }]);
 });
 
+test('hosts are in no VPC of another zone, but two zones may have theirs in one network', () => {
+  const cidr = '192.168.0.0/20';
+  const apart = (spec: object, other: object) =>
+    mustBeApart('file', zoneSpec({ zone: 4, ...spec }), [{ ...zone(), spec: zoneSpec(other) }]);
+  assert.throws(() => apart({ hosts: { cidr } }, { network: { cidr } }), /hosts\.cidr.*of zone03/);
+  assert.throws(
+    () => apart({ network: { cidr } }, { hosts: { cidr } }),
+    /network\.cidr.*of the hosts of zone03/,
+  );
+  apart({ hosts: { cidr } }, { hosts: { cidr } });
+});
+
 test('the API is open to its load balancer alone, or else to the ranges of the file', () => {
   const outside = (by: 'dns' | 'load-balancer') =>
     portLines(planOf({ api: { by, from: ['192.0.2.0/24'] } }))
