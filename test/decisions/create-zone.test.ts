@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { fails, inTurn, USUAL } from './cloud.ts';
 import { decisions, type Case } from './decisions.ts';
@@ -31,6 +32,26 @@ decisions({ type: 'CreateZone', world: new World(), input }, [
       then: 'CloudRefused',
       left: PARTS,
       zone: 'active',
+    },
+  },
+  {
+    when: 'a person adds its NS records after a while, as it shows them',
+    input: { spec: zoneSpec({ dns: { delegation: 'manual' } }) },
+    answers: { 'dns.delegated': inTurn(fails('NotYet'), fails('NotYet'), USUAL) },
+    ...{ then: 'done', zone: 'active', left: PARTS.filter((step) => step !== 'dns/delegation') },
+    also: async (run) => {
+      const { calls } = run.cloud;
+      assert.equal(calls.filter((call) => call === 'dns.delegated').length, 3);
+      assert.ok(
+        calls.lastIndexOf('dns.delegated') < calls.findIndex((call) => call.startsWith('instance.create')),
+      );
+      const wait = (await run.explained()).flatMap(({ waits }) => waits).find(({ toAdd }) => toAdd);
+      assert.match(wait?.what ?? '', /whoever keeps the records of prod\.example\.com/);
+      const { ref } = run.cloud.world.manifest?.made.find(({ kind }) => kind === 'hosted-zone') ?? {};
+      const values = (ref as { nameServers?: string[] }).nameServers;
+      assert.deepEqual(wait?.toAdd, [
+        { name: 'zone03.prod.example.com', type: 'NS', ttlSeconds: 3_600, values },
+      ]);
     },
   },
   { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },

@@ -34,6 +34,8 @@ export interface Case<T extends OperationType = OperationType> {
   readonly successor?: ZoneState;
   /** Calls that may change something, in their order, its own plan and record aside. */
   readonly changes?: readonly string[];
+  /** What else is so once it has ended. */
+  readonly also?: (run: Run) => void | Promise<void>;
 }
 
 export interface Setting<T extends OperationType> {
@@ -114,6 +116,7 @@ async function mustBe<T extends OperationType>(
       one.changes,
     );
   mustBeListed(world, one.then === 'done' || one.gone === undefined);
+  await one.also?.(run);
 }
 
 const stepsOf = ({ things }: Pick<World, 'things'>): string[] =>

@@ -97,13 +97,18 @@ export class Run {
     await this.control('decide', { question, choice });
   }
 
-  /** All that it asked, as its history has it: also what nobody saw in time. */
-  async asked(): Promise<Question[]> {
+  /** All that it said of itself, as its history has it: also what nobody saw in time. */
+  async explained(): Promise<Explanation[]> {
     const { events } = await this.handle.fetchHistory();
-    const questions = (events ?? []).flatMap(({ workflowPropertiesModifiedEventAttributes: change }) => {
+    return (events ?? []).flatMap(({ workflowPropertiesModifiedEventAttributes: change }) => {
       const { data } = change?.upsertedMemo?.fields?.['explain'] ?? {};
-      return data ? ((JSON.parse(Buffer.from(data).toString()) as Explanation).question ?? []) : [];
+      return data ? [JSON.parse(Buffer.from(data).toString()) as Explanation] : [];
     });
+  }
+
+  /** All that it asked. */
+  async asked(): Promise<Question[]> {
+    const questions = (await this.explained()).flatMap(({ question }) => question ?? []);
     return [...new Map(questions.map((question) => [question.id, question])).values()];
   }
 

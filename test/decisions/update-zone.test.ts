@@ -1,3 +1,5 @@
+import assert from 'node:assert/strict';
+import type { PlanOf } from '../../domain/resources/index.ts';
 import { fails } from './cloud.ts';
 import { decisions } from './decisions.ts';
 import { NOBODY_ANSWERS } from './run.ts';
@@ -59,3 +61,61 @@ decisions({ type: 'UpdateZone', world, input: more }, [
     ...{ asks: { 'failure-1': 'roll-back' }, then: 'GateFailed', says: /everything was undone/ },
   },
 ]);
+
+const three = { director: { instanceType: 't3.medium', count: 3 }, workers: workers(1) } as const;
+/** The first directors were members from their boot; those that follow them are made sure of. */
+const MEMBERS = [0, 1, 2].flatMap((slot) =>
+  ['member-discovery', 'member-kubernetes', 'voter-discovery', 'voter-kubernetes'].map(
+    (step) => `machines/director-${slot}/etcd-${step}`,
+  ),
+);
+const NEW_IMAGE = 'ami-0fedcba9876543210';
+
+decisions(
+  {
+    type: 'UpdateZone',
+    world: activeZone(three),
+    input: { spec: zoneSpec(three), imageId: NEW_IMAGE },
+    isAlone: true,
+  },
+  [
+    {
+      ...{ when: 'another image is wanted: a backup, then directors, borders, workers', then: 'done' },
+      ...{ left: ['folder', ...MEMBERS, ...partsOf(second)], gone: 'some' },
+      also: ({
+        cloud: {
+          calls,
+          world: { things },
+        },
+      }) => {
+        const order = calls.flatMap(
+          (call) =>
+            /^(?:instance\.create machines\/([\w-]+)|(backup\.proven|manifest\.specify))/
+              .exec(call)
+              ?.slice(1)
+              .join('') ?? [],
+        );
+        const machines = ['director-0', 'director-1', 'director-2', 'border-0', 'worker-1'];
+        assert.deepEqual(order, ['backup.proven', 'manifest.specify', ...machines]);
+        const images = things.flatMap(({ kind, plan }) =>
+          kind === 'instance' ? [(plan as PlanOf<'instance'>).imageId] : [],
+        );
+        assert.deepEqual(
+          images,
+          machines.map(() => NEW_IMAGE),
+        );
+      },
+    },
+    {
+      ...{ when: 'the backup fails', answers: { 'etcd.snapshot': fails('CloudRefused') } },
+      ...{ asks: { 'failure-1': NOBODY_ANSWERS }, then: 'CloudRefused' },
+      also: ({ cloud }) => {
+        assert.deepEqual(
+          cloud.changes.filter((call) => /^(manifest|instance)/.test(call)),
+          [],
+        );
+        assert.equal(cloud.world.manifest?.imageId, imageId);
+      },
+    },
+  ],
+);
