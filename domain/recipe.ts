@@ -78,12 +78,10 @@ export const recipeSchema = z.strictObject({
   options: z
     .strictObject({ encrypted: z.boolean().default(true), imdsV2Only: z.boolean().default(true) })
     .prefault({}),
-  proxy: proxy
-    .optional()
-    .meta({
-      description:
-        'By which the builder gets packages and the install script downloads; the image keeps nothing of it.',
-    }),
+  proxy: proxy.optional().meta({
+    description:
+      'By which the builder gets packages and the install script downloads; the image keeps nothing of it.',
+  }),
   packages: z
     .array(text(/^[a-z0-9][a-z0-9.+-]+$/, 'the name of a Debian package'))
     .default([])

@@ -145,6 +145,17 @@ suite('effects of machines', () => {
     assert.deepEqual(await profile.describe(input), []);
   });
 
+  test('an instance has the tenancy of its plan', async () => {
+    const instance = effectRunner('instance', instanceEffect(cloud.clients));
+    const input = { owner: someOwner('dedicated'), plan: { ...plan, tenancy: 'dedicated' as const } };
+    const ref = await untilSettled(() => instance.create(input));
+    const { Reservations } = await cloud.clients.ec2.send(
+      new DescribeInstancesCommand({ InstanceIds: [ref.id] }),
+    );
+    assert.equal(Reservations?.[0]?.Instances?.[0]?.Placement?.Tenancy, 'dedicated');
+    await deleteUntilGone(instance.delete, input);
+  });
+
   test('an instance is created once, is as planned, and is deleted until terminated', async () => {
     const instance = effectRunner('instance', instanceEffect(cloud.clients));
     const input = { owner: someOwner('instance'), plan: { ...plan, privateIp: '10.8.0.10' } };

@@ -601,7 +601,7 @@ test('an update is refused what AWS does not have, also while its image is still
   assert.match((await withWorkers('t3.medium')).stdout, /to be baked first/);
   assert.match((await withWorkers('t9.huge')).stderr, /"t9\.huge" — expected an instance type that/);
   assert.match((await withWorkers('t4g.medium')).stderr, /"t4g\.medium" — expected a type for x86_64/);
-  assert.match((await withWorkers('t3.medium', 129)).stderr, /quota of /);
+  assert.match((await withWorkers('m6i.32xlarge', 129)).stderr, /quota of /);
 });
 
 const ofKubernetes = (version: string) =>
@@ -695,4 +695,17 @@ test('the plan of an update has quotas, costs and the services that are drained'
   const border = { ...manifest.spec.border, instanceType: 't3.medium' };
   assert.doesNotMatch((await plan({ border })).stdout, /drains/);
   assert.match((await plan({})).stdout, /is as the file says.*"zonewright zone drift zone09"/);
+});
+
+test('--svg draws the plans of a creation and of an update', async (t) => {
+  const { run, file } = await updatable(t);
+  const created = await run('zone', 'plan', file({ zone: 10 }), '--svg');
+  assert.match(created.stdout, /<svg .*>director-0<.*\+ created/s, created.stderr);
+  const updated = await run(
+    'zone',
+    'update',
+    file({ workers: [{ instanceType: 't3.medium', count: 1 }] }),
+    '--svg',
+  );
+  assert.match(updated.stdout, /<svg .*− deleted/s, updated.stderr);
 });

@@ -2,16 +2,21 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { drawPlan } from '../../clients/pictures/plan.ts';
 import { widthOf } from '../../clients/pictures/svg.ts';
 import { drawTimeline } from '../../clients/pictures/timeline.ts';
 import type { ShownOperation } from '../../clients/pictures/timeline-rows.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
 import type { ZoneOverview } from '../../clients/overview/zone.ts';
+import { fatesOf } from '../../clients/requests/update-plan.ts';
 import type { StepView } from '../../domain/explain.ts';
 import { examples } from '../../docs/pictures/examples.ts';
 import { machineNames } from '../../domain/zone/manifest.ts';
 import { reachOf } from '../../domain/zone/reach.ts';
-import { activeZone } from '../domain/zone-fixtures.ts';
+import { planUpdate } from '../../domain/zone/update.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { activeZone as madeZone } from '../decisions/zones.ts';
+import { activeZone, zoneSpec } from '../domain/zone-fixtures.ts';
 
 interface Box {
   readonly words: string;
@@ -97,6 +102,26 @@ test('a zone is drawn with its machines, what runs on them, and the ways in and 
     );
   // In by the border, out by the gateway, and to that from each private subnet.
   assert.equal(small.split('marker-end').length - 1, 5);
+});
+
+test('a plan is drawn with what becomes of each machine', () => {
+  const manifest = madeZone().manifest!;
+  const spec = zoneSpec({
+    border: { instanceType: 't3.large' },
+    workers: [{ instanceType: 'm6i.large', count: 1 }],
+  });
+  const update = planUpdate(manifest, { spec, imageId: manifest.imageId }, nodeUserData);
+  const drawn = drawPlan(spec, fatesOf(update, manifest));
+  isReadable(drawn);
+  const words = textsOf(drawn).map((text) => text.words);
+  const fateOf = (machine: string) =>
+    words.slice(words.indexOf(machine)).find((one) => /^([+±−] |stays)/.test(one));
+  assert.deepEqual(['director-0', 'border-0', 'worker-0', 'worker-1'].map(fateOf), [
+    'stays',
+    '± replaced',
+    '− deleted',
+    '+ created',
+  ]);
 });
 
 test('a large zone is as readable', () => {

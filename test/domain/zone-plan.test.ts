@@ -414,3 +414,20 @@ test('printPlan() shows addresses, machines, counts, costs, waits and the hash',
     plan.steps.length,
   );
 });
+
+test('printPlan() names versions, ports, roles, labels and tags', async () => {
+  const plan = planOf({
+    labels: { tier: 'a' },
+    tags: { team: 'b' },
+    border: { instanceType: 't3.small', publicPorts: [6379] },
+  });
+  const text = printPlan(plan, monthlyCosts(plan.steps, plan.region, await readPrices()), {
+    version: '1.36.3',
+  });
+  const block = (title: string) => text.split('\n\n').find((one) => one.startsWith(title)) ?? '';
+  assert.match(block('Zone'), /^ {2}versions {2}Kubernetes 1\.36\.3, etcd 3\.7\.3, containerd 1\.6\.20$/m);
+  assert.match(block('Ports'), /^ {2}\+ border: tcp 6379 from 0\.0\.0\.0\/0/m);
+  assert.match(block('Ports'), /^ {2}\+ director: tcp 6443 from workers/m);
+  assert.match(block('Roles'), /^ {2}\+ worker: s3 .*GetObject/m);
+  assert.match(block('Labels and tags'), /worker-0: tier=a\n {2}\+ in AWS: team=b/);
+});

@@ -146,6 +146,12 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     'kubernetes.version',
     /a version, e\.g\. "1\.36\.3"/,
   ],
+  [
+    'two resources of one name',
+    { resources: ['a.yaml', 'b.yaml'].map((path) => ({ name: 'web', path })) },
+    'resources',
+    /each name once/,
+  ],
   ['no range', { 'kubernetes.podCidr': '10.64.0.0' }, 'kubernetes.podCidr', /an IPv4 range from \/8 to \/24/],
   [
     'an octet out of range',
