@@ -38,7 +38,7 @@ export interface UpgradePlan {
   readonly creation: string;
   /** Names of the services that it is given. */
   readonly services: readonly string[];
-  /** Names of the environment that are led to it: none where they do not lead to the old one. */
+  /** Names of the environment that are led to it: none where they do not lead to the old one, or are kept elsewhere. */
   readonly names: readonly string[];
   readonly soakMs: number;
   /** What an approval is given for. */

@@ -22,7 +22,7 @@ export const createActs = (clients: Clients, effects: Partial<Effects>, settings
   ...environmentActs(clients),
   ...instanceActs(clients),
   ...leftoversActs(clients, effects, settings),
-  ...manifestActs(clients),
+  ...manifestActs(clients, settings),
   ...planActs(planStore(clients.s3, settings.bucket), planMeans(clients, settings.bucket)),
   ...servicesRecordActs(clients),
   ...storeActs(clients, settings),

@@ -14,12 +14,15 @@ import {
 } from '../../domain/zone/manifest.ts';
 import type { ZoneFacts } from '../../domain/zone/facts.ts';
 import type { ZoneSpec } from '../../domain/zone/spec.ts';
+import { stillLed, stillLedText } from '../../domain/zone/still-led.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { readEnvironment } from '../cloud/environment.ts';
 import { mustReadManifest, readManifest } from '../cloud/manifests.ts';
 import { overSeen, putObject, type ObjectName } from '../cloud/objects.ts';
+import { nameSources } from '../cloud/still-led.ts';
 import { planStore, readPlan } from '../cloud/stored-plan.ts';
 import { asActivity } from '../frame/failures.ts';
+import type { ActivitySettings } from '../settings.ts';
 
 /** Every change says who makes it: a manifest has one writer at a time. */
 export interface ManifestChange extends ObjectName {
@@ -43,14 +46,20 @@ export interface ManifestNote extends ManifestChange {
 const signalOf = () => Context.current().cancellationSignal;
 
 /** A zone's manifest grows with the zone, so histories carry what changes, never the whole. */
-export const manifestActs = ({ s3 }: Pick<Clients, 's3'>) => {
+export const manifestActs = (
+  { s3, route53 }: Pick<Clients, 's3' | 'route53'>,
+  { dns }: Pick<ActivitySettings, 'dns'>,
+) => {
   const change = async (input: ManifestChange, next: (manifest: ZoneManifest) => ZoneManifest) => {
     const { manifest, etag } = await mustReadManifest(s3, input, signalOf());
     if (manifest.operation !== input.operation) throw heldBy(input, manifest);
     await putObject(s3, input, JSON.stringify(next(manifest)), { ifMatch: etag }, { signal: signalOf() });
   };
-  const mustNotBePromoted = async (bucket: string, zone: string) => {
-    const why = leadsTo(zone, (await readEnvironment(s3, bucket, signalOf()))?.record);
+  const mustLeadElsewhere = async (bucket: string, manifest: ZoneManifest) => {
+    const { zone } = manifest;
+    const why =
+      leadsTo(zone, (await readEnvironment(s3, bucket, signalOf()))?.record) ??
+      stillLedText(await stillLed(manifest, nameSources(route53, dns, signalOf())));
     if (why !== undefined) throw new ZonewrightError('Conflict', `Cannot destroy zone "${zone}": ${why}`);
   };
   return {
@@ -71,7 +80,7 @@ export const manifestActs = ({ s3 }: Pick<Clients, 's3'>) => {
         const { manifest, etag } = await mustReadManifest(s3, name, signalOf());
         // What is being made or destroyed is no zone that other operations can work on.
         if (state === 'active') mustBeActive(manifest);
-        if (state === 'destroying') await mustNotBePromoted(name.bucket, manifest.zone);
+        if (state === 'destroying') await mustLeadElsewhere(name.bucket, manifest);
         const held = { ...withState(manifest, state, at), operation };
         await putObject(s3, name, JSON.stringify(held), { ifMatch: etag }, { signal: signalOf() });
       },

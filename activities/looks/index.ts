@@ -14,6 +14,7 @@ import { manifestLooks } from './manifests.ts';
 import { planStore } from '../cloud/stored-plan.ts';
 import { planLooks } from './plans.ts';
 import { servicesRecordLooks } from './services-record.ts';
+import { stillLedLooks } from './still-led.ts';
 import { sweepLooks } from './sweep.ts';
 
 /** Activities that look or wait, and change nothing. */
@@ -30,5 +31,6 @@ export const createLooks = (clients: Clients, effects: Partial<Effects>, setting
   ...renderedLooks(clients),
   ...planLooks(planStore(clients.s3, settings.bucket)),
   ...servicesRecordLooks(clients),
+  ...stillLedLooks(clients, settings),
   ...sweepLooks(clients, effects, settings),
 });

@@ -1,13 +1,12 @@
-import { NoSuchHostedZone } from '@aws-sdk/client-route-53';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { leadsTo } from '../../domain/environment.ts';
 import { destroyHash, planDestroy } from '../../domain/zone/destroy.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { namesTo } from '../../domain/zone/promote.ts';
+import { stillLedText, unseenText, type StillLed } from '../../domain/zone/still-led.ts';
 import { table } from '../terminal/output.ts';
-import { readEnvironment, recordSetsOf } from '../zones/environment.ts';
+import { namesLedTo, readEnvironment } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
@@ -22,7 +21,7 @@ export async function prepareDestroyZone(
   const { zone, domain, environment, state } = manifest;
   if (state === 'destroyed')
     throw new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": it is destroyed already`);
-  await mustLeadElsewhere(context, manifest);
+  const unseen = unseenText(zone, await mustLeadElsewhere(context, manifest));
   const services = await servicesIn(context, manifest);
   const layers = goingIn(manifest);
   const parts = layers.flat();
@@ -31,7 +30,11 @@ export async function prepareDestroyZone(
     type: 'DestroyZone',
     id: `destroy-${zone}`,
     question: `Destroy zone ${domain} with its ${parts.length} parts?`,
-    plan: [goingText(layers), ...endingLines(manifest, services)].join('\n'),
+    plan: [
+      goingText(layers),
+      ...endingLines(manifest, services),
+      ...(unseen === undefined ? [] : [unseen]),
+    ].join('\n'),
     document: { zone, hash, layers, services },
     hash,
     input: { zone, environment, bucket: context.store.bucket },
@@ -73,29 +76,17 @@ export const goingText = (layers: readonly (readonly Going[])[]): string =>
   );
 
 /** Who is given the addresses of a zone after it would be given the names that still lead there, too. */
-async function mustLeadElsewhere(context: ZonewrightContext, manifest: ZoneManifest): Promise<void> {
-  const { zone, domain, facts } = manifest;
-  const hostedZoneId = facts?.environmentHostedZoneId;
-  const [record, sets] = await withAws(context, (aws) =>
-    Promise.all([
-      readEnvironment(aws, context.store.bucket),
-      hostedZoneId === undefined ? [] : recordSetsOf(aws, hostedZoneId).catch(noneWhereGone),
-    ]),
+async function mustLeadElsewhere(context: ZonewrightContext, manifest: ZoneManifest): Promise<StillLed> {
+  const { zone, domain } = manifest;
+  const [record, led] = await withAws(context, (aws) =>
+    Promise.all([readEnvironment(aws, context.store.bucket), namesLedTo(aws, context, manifest)]),
   );
   const refuse = (why: string, expectation: string) =>
     new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": ${why}`, { expectation });
   const why = leadsTo(zone, record);
   if (why !== undefined)
     throw refuse(why, `another zone promoted before, or "zonewright zone promote ${zone} --withdraw"`);
-  const names = namesTo(manifest, sets);
-  if (names.length > 0)
-    throw refuse(
-      `records of its environment lead to it: ${names.join(', ')}`,
-      'them changed or deleted before',
-    );
-}
-
-function noneWhereGone(error: unknown): [] {
-  if (error instanceof NoSuchHostedZone) return [];
-  throw error;
+  const records = stillLedText(led);
+  if (records !== undefined) throw refuse(records, 'them changed or deleted before');
+  return led;
 }

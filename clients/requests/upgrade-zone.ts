@@ -1,16 +1,16 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { duration } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
 import { mustBeRecreatable } from '../../domain/zone/cluster-made.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { zoneFactsSchema } from '../../domain/zone/facts.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec.ts';
-import { planUpgrade, type UpgradeGround, type UpgradePlan } from '../../domain/upgrade.ts';
+import type { StillLed } from '../../domain/zone/still-led.ts';
+import { planUpgrade, type UpgradeGround } from '../../domain/upgrade.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readGroundIn } from '../services/ground.ts';
-import { recordSetsOf } from '../zones/environment.ts';
+import { namesLedTo, recordSetsOf } from '../zones/environment.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { firstFree } from '../zones/index-of-zone.ts';
 import { lookAtClusterMade } from '../zones/look.ts';
@@ -19,6 +19,7 @@ import { requestCreation } from './create-zone.ts';
 import { goingIn, goingText } from './destroy-zone.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
+import { changesText, notMoved } from './upgrade-text.ts';
 
 export interface UpgradeWish {
   /** The new zone; without it as the old one. */
@@ -51,10 +52,11 @@ export async function prepareUpgradeZone(
   }
   const creation = await requestCreation(sources, read, where);
   if (!loseVolumes) await mustLoseNothing(sources, manifest.zone);
-  const old = await withAws(context, async (aws): Promise<UpgradeGround> => {
+  const old = await withAws(context, async (aws): Promise<OldZone> => {
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await recordSetsOf(aws, hostedZoneId);
-    return { manifest, ground: await readGroundIn(aws, bucket, manifest), sets };
+    const led = await namesLedTo(aws, context, manifest);
+    return { manifest, ground: await readGroundIn(aws, bucket, manifest), sets, led };
   });
   const { names = [] } = context.environment;
   const wish = { bucket, names, soakMs: soak, loseVolumes };
@@ -68,13 +70,18 @@ export async function prepareUpgradeZone(
   };
 }
 
+/** With what is looked up for people alone: it may change while the new zone is made, and is no part of what they approve. */
+interface OldZone extends UpgradeGround {
+  readonly led: StillLed;
+}
+
 type Wish = Pick<OperationRequest<'UpgradeZone'>['input'], 'bucket' | 'loseVolumes'> & {
   readonly names: readonly string[];
   readonly soakMs: number;
 };
 
 function requestOf(
-  old: UpgradeGround,
+  old: OldZone,
   creation: OperationRequest<'CreateZone'>,
   wish: Wish,
 ): OperationRequest<'UpgradeZone'> {
@@ -89,28 +96,16 @@ function requestOf(
     question: `Put ${plan.domain} in the place of ${domain}?`,
     plan: [
       creation.plan.trimEnd(),
-      changesText(plan, environment),
+      changesText(plan, environment, old.led),
       `Then, once somebody approves it, ${domain} is destroyed with its ${going.flat().length} parts:\n${goingText(going)}`,
       `${domain} → ${plan.domain}, plan ${plan.hash.slice(0, 12)}`,
     ].join('\n\n'),
-    document: { ...plan, creation: creation.document, destroys: going },
+    document: { ...plan, creation: creation.document, destroys: going, notMoved: notMoved(plan, old.led) },
     hash: plan.hash,
     input: { environment, zone, ...given, ...wish, names: [...wish.names] },
     provide: async () => creation.provide?.(),
     done: upgradedText,
   });
-}
-
-function changesText({ zone, to, services, names, soakMs }: UpgradePlan, environment: string): string {
-  return [
-    services.length === 0
-      ? `Services: ${zone} runs none`
-      : `Services: as they run in ${zone} then: ${services.join(', ')}`,
-    names.length === 0
-      ? `Names: those of ${environment} do not lead to ${zone}, and stay where they are`
-      : `Names: ${names.join(', ')} lead to ${to}, no longer to ${zone}`,
-    `Watched: for ${duration(soakMs)}; until ${zone} is being destroyed, an abort goes back`,
-  ].join('\n');
 }
 
 /** The zone's own file or the old zone's specification, each with the image that was asked for. */

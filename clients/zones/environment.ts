@@ -1,6 +1,12 @@
 /** Where the names of an environment lead, as its store and its hosted zone say it. */
-import { ListResourceRecordSetsCommand, type ResourceRecordSet } from '@aws-sdk/client-route-53';
+import {
+  ListResourceRecordSetsCommand,
+  NoSuchHostedZone,
+  type ResourceRecordSet,
+} from '@aws-sdk/client-route-53';
 import type { AwsClients } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { readDocument } from '../../connections/zone-store.ts';
 import {
   ENVIRONMENT_KEY,
@@ -8,6 +14,8 @@ import {
   type EnvironmentRecord,
 } from '../../domain/environment.ts';
 import { allPages } from '../../domain/pages.ts';
+import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import { stillLed, type StillLed } from '../../domain/zone/still-led.ts';
 
 /** `undefined` where nothing was ever promoted. */
 export const readEnvironment = (
@@ -27,3 +35,20 @@ export const recordSetsOf = ({ route53 }: Pick<AwsClients, 'route53'>, HostedZon
     };
     return { items: page.ResourceRecordSets ?? [], next: page.IsTruncated ? next : undefined };
   });
+
+/** Names of the environment that lead to a zone now. */
+export function namesLedTo(
+  aws: Pick<AwsClients, 'route53'>,
+  { dns, environment }: ZonewrightContext,
+  manifest: ZoneManifest,
+): Promise<StillLed> {
+  const recordSets = (hostedZoneId: string) => recordSetsOf(aws, hostedZoneId).catch(noneWhereGone);
+  // Each resolver has seconds to answer: nothing else has to end this.
+  const { signal } = new AbortController();
+  return stillLed(manifest, { recordSets, dns: new DnsLookup(dns), signal }, environment.names);
+}
+
+function noneWhereGone(error: unknown): [] {
+  if (error instanceof NoSuchHostedZone) return [];
+  throw error;
+}

@@ -6,7 +6,7 @@ import { putObject } from '../../activities/cloud/objects.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import { activeZone, withWorkers } from '../decisions/zones.ts';
 import { startCloud } from './emulator.ts';
-import { inActivity } from './run-effect.ts';
+import { inActivity, SETTINGS } from './run-effect.ts';
 
 const { signal } = new AbortController();
 
@@ -19,7 +19,7 @@ test('a manifest of more than a megabyte is read and changed', async (t) => {
   assert.ok(text.length > 2 ** 20);
   await putObject(cloud.clients.s3, name, text, undefined, { signal });
   const change = { ...name, operation: 'ours', at: first.createdAt, steps: ['machines/worker-7/instance'] };
-  await inActivity(() => manifestActs(cloud.clients)['manifest.forget'](change));
+  await inActivity(() => manifestActs(cloud.clients, SETTINGS)['manifest.forget'](change));
   const { manifest } = await mustReadManifest(cloud.clients.s3, name, signal);
   assert.equal(first.made.length - manifest.made.length, 1);
 });

@@ -8,12 +8,14 @@ import { readHolding, writeHolding } from '../../activities/cloud/holdings.ts';
 import { changeRecords, recordSetOf, recordSetsOf, valuesOf } from '../../activities/cloud/record-sets.ts';
 import { environmentActs } from '../../activities/acts/environment.ts';
 import { manifestActs } from '../../activities/acts/manifests.ts';
+import { stillLedLooks } from '../../activities/looks/still-led.ts';
 import { environmentNamesEffect } from '../../activities/effects/environment-names.ts';
+import type { Dns } from '../../domain/dns.ts';
 import type { DnsRecord } from '../../domain/resources/dns-records.ts';
-import { manifestKey } from '../../domain/zone/manifest.ts';
-import { activeZone } from '../domain/zone-fixtures.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/manifest.ts';
+import { activeZone, zoneFacts } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';
-import { effectRunner, inActivity, someOwner, untilSettled } from './run-effect.ts';
+import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
 
 const DOMAIN = 'prod.example.com';
 const signal = new AbortController().signal;
@@ -110,17 +112,49 @@ suite('promotion', () => {
     assert.deepEqual([record?.promoted, record?.promotion?.operation], ['zone02', 'two']);
   });
 
+  const hold = async (zone: string, changes: Partial<ZoneManifest> = {}, dns: Dns = SETTINGS.dns) => {
+    const name = { bucket, key: manifestKey(zone) };
+    const Body = JSON.stringify({ ...activeZone(), zone, ...changes });
+    await cloud.clients.s3.send(new PutObjectCommand({ Bucket: name.bucket, Key: name.key, Body }));
+    const change_ = { ...name, operation: 'destroy', at: '2026-01-01T00:00:00.000Z' };
+    return inActivity(() =>
+      manifestActs(cloud.clients, { dns })['manifest.hold']({ ...change_, state: 'destroying' }),
+    );
+  };
+
   test('a zone is not destroyed while names lead to it, or may', async () => {
-    const { s3 } = cloud.clients;
-    const hold = async (zone: string) => {
-      const name = { bucket, key: manifestKey(zone) };
-      const Body = JSON.stringify({ ...activeZone(), zone });
-      await s3.send(new PutObjectCommand({ Bucket: name.bucket, Key: name.key, Body }));
-      const change_ = { ...name, operation: 'destroy', at: '2026-01-01T00:00:00.000Z' };
-      return inActivity(() => manifestActs({ s3 })['manifest.hold']({ ...change_, state: 'destroying' }));
-    };
     await assert.rejects(hold('zone02'), { type: 'Conflict', message: /it is the promoted one/ });
     await assert.rejects(hold('zone03'), { type: 'Conflict', message: /"two" began to promote it/ });
     await hold('zone04');
+  });
+
+  test('nor while a record leads to it that somebody has made by hand', async () => {
+    const zone = { domain: `zone05.${DOMAIN}`, facts: zoneFacts({ environmentHostedZoneId: hostedZoneId }) };
+    const shop = { ...leading('zone05'), name: `shop.${DOMAIN}` };
+    await change('UPSERT', shop);
+    await assert.rejects(hold('zone05', zone), {
+      type: 'Conflict',
+      message: /lead to it: shop\.prod\.example\.com$/,
+    });
+    const look = stillLedLooks(cloud.clients, SETTINGS)['names.led'];
+    assert.deepEqual(await inActivity(() => look({ bucket, zone: 'zone05', names: [] })), {
+      names: [shop.name],
+    });
+    await change('DELETE', shop);
+    await hold('zone05', zone);
+  });
+
+  test('nor while DNS leads to it by records that are kept elsewhere', async () => {
+    const { environmentHostedZoneId: _, ...facts } = zoneFacts();
+    const leadingTo = (zone: string): Dns => ({
+      resolve: async (name, type) => (name !== DOMAIN && type === 'CNAME' ? [...leading(zone).values] : []),
+      askAuthority: () => assert.fail('Resolvers know it'),
+    });
+    const zone = { domain: `zone05.${DOMAIN}`, facts };
+    await assert.rejects(hold('zone05', zone, leadingTo('zone05')), {
+      type: 'Conflict',
+      message: /lead to it: \*\.prod\.example\.com$/,
+    });
+    await hold('zone05', zone, leadingTo('zone06'));
   });
 });

@@ -24,6 +24,7 @@ export const answers: Answers = {
 
   'account.identity': () => ({ accountId: '123456789012', arn: 'arn:aws:iam::123456789012:role/worker' }),
   'dns.leads': ({ domain }) => ({ nameServers: [`ns.${domain}`] }),
+  'names.led': () => ({ names: [] }),
   'environment.note': ({ promoted }, world) => {
     world.promoted = promoted;
   },

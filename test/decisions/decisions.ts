@@ -18,6 +18,8 @@ export interface Case<T extends OperationType = OperationType> {
   readonly answers?: Script;
   /** What it asks, in this order, and what people choose. Plans are approved where this says nothing about it. */
   readonly asks?: Readonly<Record<string, string>>;
+  /** What its last question says. */
+  readonly asking?: RegExp;
   /** The call during which somebody aborts it, or cancels it in the Temporal UI. */
   readonly aborted?: string;
   readonly cancelled?: string;
@@ -98,6 +100,7 @@ async function mustBe<T extends OperationType>(
     .map(({ id }) => nameOf(id))
     .filter((id) => id !== 'approve' || one.asks?.[id] !== undefined);
   assert.deepEqual(asked, Object.keys(one.asks ?? {}), 'questions');
+  assert.match(questions.at(-1)?.text ?? '', one.asking ?? /(?:)/);
   const [record, ...others] = world.records.filter((each) => each.type === ofType);
   assert.ok(record !== undefined && others.length === 0, `${world.records.length} records`);
   for (const question of questions) mustBeKnown(question, record.type, record.input.questionDeadlineMs);

@@ -38,6 +38,19 @@ decisions({ type: 'UpgradeZone', world, input, isAlone: true }, [
     ...{ says: /everything was undone/, left: [NAMES], successor: 'destroyed' },
   },
   {
+    when: 'a record that was made by hand leads to the old zone',
+    answers: { 'names.led': { names: ['shop.prod.example.com'] } },
+    asks: { destroy: 'approve', 'destroy-again': NOBODY_ANSWERS },
+    asking: /still lead to zone03: shop\.prod\.example\.com\. Lead them to border\.zone04\.prod\S+ first/,
+    ...{ then: 'done', zone: 'active', successor: 'active' },
+  },
+  {
+    when: 'names that are kept elsewhere are moved while it asks',
+    answers: { 'names.led': inTurn({ names: ['*.prod.example.com'], elsewhere: 'answered' }, USUAL) },
+    ...{ asks: { destroy: 'approve' }, asking: /still lead to zone03: \*\.prod.* are kept elsewhere/ },
+    ...{ then: 'done', gone: GONE, zone: 'destroyed', successor: 'active' },
+  },
+  {
     when: 'volumes would be lost',
     answers: { 'cluster.made': { volumes: 1, kept: 'pv-1 of default/db' } },
     ...{ then: 'Conflict', says: /pv-1 of default\/db/, changes: [] },

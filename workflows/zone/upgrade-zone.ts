@@ -2,14 +2,14 @@ import { patched } from '@temporalio/workflow';
 import { operations, type InputOf, type Part } from '../../domain/operations.ts';
 import { mustBeRecreatable } from '../../domain/zone/cluster-made.ts';
 import type { UpgradePlan } from '../../domain/upgrade.ts';
-import { approve, questionKey } from '../frame/approval.ts';
+import { approve } from '../frame/approval.ts';
 import { clusterMadeBy } from '../frame/cluster-made.ts';
 import type { Operation } from '../frame/operation.ts';
 import { doPart, undoneBy } from '../frame/parts.ts';
 import { planned } from '../frame/plan.ts';
-import { declined } from '../frame/questions.ts';
 import { runOperation } from '../frame/run-operation.ts';
 import { goOn } from '../frame/runs.ts';
+import { mayGo } from './may-go.ts';
 import { staysHealthy } from './soak.ts';
 
 export interface UpgradeZoneResult {
@@ -41,7 +41,7 @@ export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
     const { plan, soakUntil } = course;
     const { zone, to, names } = plan;
     await staysHealthy(operation, to, soakUntil, () => goOn(operation, course));
-    const destroyed = await mayGo(operation, plan);
+    const destroyed = await mayGo(operation, input, plan);
     // The answer may have taken days.
     if (destroyed && patched(LOOKS_AGAIN)) await staysHealthy(operation, to, 0);
     if (destroyed)
@@ -110,18 +110,4 @@ async function bringServices(
     });
     applied = services;
   }
-}
-
-/** Whether the old zone is to be destroyed. @throws {ApplicationFailure} `Declined` where everything is to go back */
-async function mayGo(operation: Operation, { zone, to, hash }: UpgradePlan): Promise<boolean> {
-  const made = await clusterMadeBy(zone);
-  const lost = made === undefined ? 'nobody there can tell' : made.kept;
-  const choice = await operation.ask({
-    id: `destroy-${questionKey(hash)}`,
-    text: `${to} serves and is healthy. Destroy ${zone}?${lost === undefined ? '' : ` Volumes that nobody has declared recreatable: ${lost}`}`,
-    choices: ['approve', 'keep', 'roll-back'],
-    default: 'keep',
-  });
-  if (choice === 'roll-back') throw declined(`${to} shall not take the place of ${zone}`);
-  return choice === 'approve';
 }
