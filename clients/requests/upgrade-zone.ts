@@ -126,6 +126,14 @@ async function wantedZone(
         expectation: '--file with the new zone',
       },
     );
+  if (file === undefined && spec.network.cidr !== undefined)
+    throw new ClientError(
+      EXIT.usage,
+      `Cannot make a zone like "${zone}": two zones cannot both have the range ${spec.network.cidr}`,
+      {
+        expectation: '--file with the new zone, which has another network.cidr',
+      },
+    );
   const read =
     file === undefined ? { spec: { ...spec, zone: free } } : await readZoneSpec(file, async () => free);
   if (image === undefined) return read;

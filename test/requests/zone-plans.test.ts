@@ -1,0 +1,107 @@
+/** What those who approve the end of a zone are told. */
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
+import { ChangeResourceRecordSetsCommand, CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
+import type { Client } from '@temporalio/client';
+import { recordSetOf } from '../../activities/cloud/record-sets.ts';
+import type { Sources } from '../../clients/requests/sources.ts';
+import { prepareUpgradeZone } from '../../clients/requests/upgrade-zone.ts';
+import { servicesRecordKey } from '../../domain/services/record.ts';
+import type { ClusterMade } from '../../domain/zone/cluster-made.ts';
+import { manifestKey } from '../../domain/zone/manifest.ts';
+import type { ZoneSpecInput } from '../../domain/zone/spec.ts';
+import { startCloud, type Cloud } from '../activities/emulator.ts';
+import { recordedService } from '../domain/recorded-service.ts';
+import { activeZone, zoneFacts } from '../domain/zone-fixtures.ts';
+import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+
+const bucket = 'plans-store';
+const NOTHING: ClusterMade = { volumes: 0, loadBalancers: 0 };
+
+let cloud: Cloud;
+before(async () => {
+  cloud = await startCloud();
+  await cloud.bucket(bucket);
+});
+after(() => cloud.stop());
+
+const put = (Key: string, document: unknown) =>
+  cloud.clients.s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body: JSON.stringify(document) }));
+
+/** Writes zone03 with the service `web`; without a hosted zone the names of its environment are kept elsewhere. */
+async function writeZone(changes: Partial<ZoneSpecInput> = {}, environmentHostedZoneId?: string) {
+  const manifest = { ...activeZone(changes), facts: { ...zoneFacts(), environmentHostedZoneId } };
+  const { zone, createdAt } = manifest;
+  await put(manifestKey(zone), manifest);
+  const services = { web: recordedService('web') };
+  await put(servicesRecordKey(zone), {
+    format: 1,
+    zone,
+    zoneCreatedAt: createdAt,
+    updatedAt: createdAt,
+    services,
+  });
+}
+
+/** @param made what the zone says that its cluster has made; without it Temporal is not reached */
+function sourcesWith(made?: ClusterMade): Sources {
+  const context = {
+    ...{ name: 'cloud', temporal: { address: '127.0.0.1:1', namespace: 'dev' } },
+    aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN },
+    ...{ store: { bucket }, environment: { name: 'prod', domain: 'prod.example.com' } },
+    // Where nobody answers.
+    dns: { resolvers: ['127.0.0.1:1'] },
+  };
+  const client = {
+    ...{ options: {}, withAbortSignal: (_: AbortSignal, call: () => unknown) => call() },
+    workflow: { start: async () => ({ result: async () => made }) },
+    workflowService: { deleteWorkflowExecution: async () => undefined },
+  } as unknown as Client;
+  const temporal = () => (made ? Promise.resolve(client) : Promise.reject(new Error('nobody listens')));
+  return { context, temporal } as Sources;
+}
+
+const upgrade = (made = NOTHING, loseVolumes = false) =>
+  prepareUpgradeZone(sourcesWith(made), 'zone03', { image: cloud.front.sourceImageId, loseVolumes });
+
+test('an upgrade by an image makes a zone like the old one under the first free number', async () => {
+  await writeZone();
+  const { input, plan } = await upgrade();
+  assert.deepEqual(input.spec, {
+    ...activeZone().spec,
+    zone: input.spec.zone,
+    image: { id: cloud.front.sourceImageId },
+  });
+  assert.notEqual(input.spec.zone, 3);
+  assert.match(plan, /^Services: as they run in zone03 then: web$/m);
+  assert.match(plan, /^Names: none is moved: .* are kept elsewhere, .* may lead to zone03$/m);
+});
+
+test('a zone with a range of its own needs a file', async () => {
+  await writeZone({ network: { cidr: '10.20.0.0/20' } });
+  await assert.rejects(upgrade(), {
+    message: /cannot both have the range 10\.20\.0\.0\/20/,
+    expectation: /--file .* another network\.cidr/,
+  });
+});
+
+test('an upgrade names the records that it does not move', async () => {
+  const { route53 } = cloud.clients;
+  const { HostedZone } = await route53.send(
+    new CreateHostedZoneCommand({ Name: 'example.com', CallerReference: 'parent' }),
+  );
+  const HostedZoneId = HostedZone?.Id?.replace('/hostedzone/', '');
+  const Changes = ['*', 'shop'].map((label) => ({
+    Action: 'CREATE' as const,
+    ResourceRecordSet: recordSetOf({
+      ...{ name: `${label}.prod.example.com`, type: 'CNAME', ttlSeconds: 60 },
+      values: ['border.zone03.prod.example.com'],
+    }),
+  }));
+  await route53.send(new ChangeResourceRecordSetsCommand({ HostedZoneId, ChangeBatch: { Changes } }));
+  await writeZone({}, HostedZoneId);
+  const { plan } = await upgrade();
+  assert.match(plan, /^Names: \*\.prod\.example\.com lead to zone\d\d, no longer to zone03$/m);
+  assert.match(plan, /^Not moved: shop\.prod\.example\.com; lead them to border\.zone\d\d\.prod/m);
+});
