@@ -20,6 +20,7 @@ export function addUpgradeCommand(zone: Command): void {
         '--lose-volumes',
         'also where the old zone has persistent volumes that nobody has declared recreatable',
       )
+      .option('--svg', 'a picture of the new zone; changes nothing')
       .description('put a new zone in the place of another; until that one is destroyed, an abort goes back'),
     async (sources, name: string, wish: UpgradeWish) =>
       (await import('../requests/upgrade-zone.ts')).prepareUpgradeZone(sources, name, wish),

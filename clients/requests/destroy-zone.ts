@@ -10,19 +10,24 @@ import { namesLedTo, readEnvironment } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
+import { clusterMadeIn, endingLines } from './zone-ending.ts';
 import { readGroundIn } from '../services/ground.ts';
 
 /** @throws {ClientError} when there is no such zone, it is destroyed already, or the names of the environment lead to it */
 export async function prepareDestroyZone(
-  { context }: Sources,
+  sources: Sources,
   name: string,
 ): Promise<OperationRequest<'DestroyZone'>> {
+  const { context } = sources;
   const manifest = await findZone(name, context);
   const { zone, domain, environment, state } = manifest;
   if (state === 'destroyed')
     throw new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": it is destroyed already`);
   const unseen = unseenText(zone, await mustLeadElsewhere(context, manifest));
-  const services = await servicesIn(context, manifest);
+  const [services, inCluster] = await Promise.all([
+    servicesIn(context, manifest),
+    clusterMadeIn(sources, zone),
+  ]);
   const layers = goingIn(manifest);
   const parts = layers.flat();
   const hash = destroyHash(manifest);
@@ -32,10 +37,10 @@ export async function prepareDestroyZone(
     question: `Destroy zone ${domain} with its ${parts.length} parts?`,
     plan: [
       goingText(layers),
-      ...endingLines(manifest, services),
+      ...endingLines(manifest, services, inCluster),
       ...(unseen === undefined ? [] : [unseen]),
     ].join('\n'),
-    document: { zone, hash, layers, services },
+    document: { zone, hash, layers, services, inCluster: inCluster ?? null },
     hash,
     input: { zone, environment, bucket: context.store.bucket },
     done: ({ removed, left }) =>
@@ -49,12 +54,6 @@ const servicesIn = (context: ZonewrightContext, manifest: ZoneManifest): Promise
     ({ recorded }) => Object.keys(recorded).toSorted(),
     (error: Error) => [`unknown (${error.message})`],
   );
-
-const endingLines = ({ domain, spec, made }: ZoneManifest, services: readonly string[]): string[] => [
-  `stops services: ${services.join(', ') || 'none'}`,
-  `closes TCP ${spec.border.publicPorts.join(', ')} of border.${domain}`,
-  `cannot be undone: its machines, its ${made.filter(({ kind }) => kind === 'data-volume').length} volumes of data, its authorities and its addresses are gone for good`,
-];
 
 interface Going {
   readonly step: string;

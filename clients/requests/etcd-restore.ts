@@ -1,9 +1,13 @@
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { uncomparedOf } from '../../domain/etcd/proof.ts';
+import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { planRestore, type RestorePlan } from '../../domain/zone/restore.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
+import { withAws } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { backupsOf, chooseBackup } from '../etcd/backups.ts';
+import { readGroundIn } from '../services/ground.ts';
 import { duration } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
@@ -32,7 +36,7 @@ export async function prepareEtcdRestore(
     type: 'EtcdRestore',
     id: `restore-${zone}`,
     question: `Restore etcd of ${plan.domain} from ${plan.backup}?`,
-    plan: planText(plan, backup),
+    plan: planText(plan, backup, await servicesLines(context, manifest, backup)),
     document: { ...shown, steps: steps.map(({ step, kind, summary }) => ({ step, kind, summary })) },
     hash: plan.hash,
     input: { zone, environment, backup: plan.backup, bucket: context.store.bucket },
@@ -40,18 +44,41 @@ export async function prepareEtcdRestore(
   });
 }
 
+/** Which services the backup has as they are now. A zone whose record is damaged can still be restored. */
+async function servicesLines(
+  context: ZonewrightContext,
+  manifest: ZoneManifest,
+  { startedAt }: Backup,
+): Promise<string[]> {
+  const found = await withAws(context, (aws) => readGroundIn(aws, context.store.bucket, manifest)).catch(
+    (error: Error) => error,
+  );
+  if (found instanceof Error) return [`services  unknown (${found.message})`];
+  const all = Object.keys(found.recorded).toSorted();
+  const changed = all.filter((name) => Date.parse(found.recorded[name]?.at ?? '') >= Date.parse(startedAt));
+  const same = all.filter((name) => !changed.includes(name));
+  return [
+    `services  changed since, and go back to what they were or vanish: ${changed.join(', ') || 'none'}`,
+    `          not changed since: ${same.join(', ') || 'none'}; pods of any that was removed since come back`,
+  ];
+}
+
 function planText(
   { domain, backup, snapshot, old, machine, hash }: RestorePlan,
   { startedAt, state, proofs: [proof] }: Backup,
+  services: readonly string[],
 ): string {
   const age = duration(Date.now() - Date.parse(startedAt));
   return [
     `restore etcd of ${domain}, plan ${hash.slice(0, 12)}`,
     `from      ${backup}, ${age} old, revision ${snapshot.lastRevision}; what was written since is lost`,
     ...(state === 'partly proven' ? [`in doubt  not compared: ${uncomparedOf(proof?.checks ?? [])}`] : []),
+    ...services,
     `first     a backup of what is there now, proven`,
     `director  ${machine.name}, a new ${machine.instanceType} at ${machine.privateIp}`,
     `replaces  ${old.machine} (${old.instanceId}): halted, started again if this is given up, removed at the end`,
+    `stops     the zone's API, from that halt until ${machine.name} answers; pods that the backup does not know end`,
+    `cannot be undone once the zone works again: ${old.machine} is gone for good, and what was written since is in that first backup alone`,
   ].join('\n');
 }
 

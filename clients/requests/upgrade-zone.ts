@@ -2,11 +2,10 @@ import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
-import { mustBeRecreatable } from '../../domain/zone/cluster-made.ts';
+import { mustBeRecreatable, type ClusterMade } from '../../domain/zone/cluster-made.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { zoneFactsSchema } from '../../domain/zone/facts.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec.ts';
-import type { StillLed } from '../../domain/zone/still-led.ts';
 import { planUpgrade, type UpgradeGround } from '../../domain/upgrade.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readGroundIn } from '../services/ground.ts';
@@ -19,7 +18,8 @@ import { requestCreation } from './create-zone.ts';
 import { goingIn, goingText } from './destroy-zone.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
-import { changesText, notMoved } from './upgrade-text.ts';
+import { changesText, notMoved, type Seen } from './upgrade-text.ts';
+import { clusterMadeIn, endingLines } from './zone-ending.ts';
 
 export interface UpgradeWish {
   /** The new zone; without it as the old one. */
@@ -51,12 +51,12 @@ export async function prepareUpgradeZone(
     throw new InvalidInput(where, [{ path: 'zone', value: read.spec.zone, expected }]);
   }
   const creation = await requestCreation(sources, read, where);
-  if (!loseVolumes) await mustLoseNothing(sources, manifest.zone);
-  const old = await withAws(context, async (aws): Promise<OldZone> => {
+  const inCluster = await (loseVolumes ? clusterMadeIn : mustLoseNothing)(sources, manifest.zone);
+  const old = await withAws(context, async (aws): Promise<UpgradeGround & Seen> => {
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await recordSetsOf(aws, hostedZoneId);
     const led = await namesLedTo(aws, context, manifest);
-    return { manifest, ground: await readGroundIn(aws, bucket, manifest), sets, led };
+    return { manifest, ground: await readGroundIn(aws, bucket, manifest), sets, led, inCluster };
   });
   const { names = [] } = context.environment;
   const wish = { bucket, names, soakMs: soak, loseVolumes };
@@ -70,18 +70,13 @@ export async function prepareUpgradeZone(
   };
 }
 
-/** With what is looked up for people alone: it may change while the new zone is made, and is no part of what they approve. */
-interface OldZone extends UpgradeGround {
-  readonly led: StillLed;
-}
-
 type Wish = Pick<OperationRequest<'UpgradeZone'>['input'], 'bucket' | 'loseVolumes'> & {
   readonly names: readonly string[];
   readonly soakMs: number;
 };
 
 function requestOf(
-  old: OldZone,
+  old: UpgradeGround & Seen,
   creation: OperationRequest<'CreateZone'>,
   wish: Wish,
 ): OperationRequest<'UpgradeZone'> {
@@ -96,11 +91,19 @@ function requestOf(
     question: `Put ${plan.domain} in the place of ${domain}?`,
     plan: [
       creation.plan.trimEnd(),
-      changesText(plan, environment, old.led),
+      changesText(plan, environment, old),
       `Then, once somebody approves it, ${domain} is destroyed with its ${going.flat().length} parts:\n${goingText(going)}`,
+      endingLines(old.manifest, plan.services, old.inCluster).join('\n'),
       `${domain} → ${plan.domain}, plan ${plan.hash.slice(0, 12)}`,
     ].join('\n\n'),
-    document: { ...plan, creation: creation.document, destroys: going, notMoved: notMoved(plan, old.led) },
+    document: {
+      ...plan,
+      creation: creation.document,
+      destroys: going,
+      notMoved: notMoved(plan, old.led),
+      inCluster: old.inCluster ?? null,
+    },
+    ...(creation.picture && { picture: creation.picture }),
     hash: plan.hash,
     input: { environment, zone, ...given, ...wish, names: [...wish.names] },
     provide: async () => creation.provide?.(),
@@ -140,12 +143,14 @@ async function wantedZone(
   return { spec: parse(zoneSpecSchema, { ...read.spec, image: { id: image } }, '--image') };
 }
 
-async function mustLoseNothing(sources: Sources, zone: string): Promise<void> {
+async function mustLoseNothing(sources: Sources, zone: string): Promise<ClusterMade> {
   const client = await sources.temporal();
   // A busy worker may be silent for a moment, and nobody shall say so lightly that volumes may be lost.
   for (let look = 0; look < LOOKS; look++) {
     const made = await lookAtClusterMade(client, zone);
-    if (made !== undefined) return mustBeRecreatable(zone, made);
+    if (made === undefined) continue;
+    mustBeRecreatable(zone, made);
+    return made;
   }
   throw new ClientError(
     EXIT.refused,

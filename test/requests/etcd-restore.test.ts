@@ -5,9 +5,11 @@ import { prepareEtcdRestore } from '../../clients/requests/etcd-restore.ts';
 import type { Sources } from '../../clients/requests/sources.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { backupKeys, type ProofRecord } from '../../domain/etcd/backup.ts';
+import { servicesRecordKey } from '../../domain/services/record.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
+import { recordedService } from '../domain/recorded-service.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 
@@ -22,7 +24,7 @@ const proof = (verdict: ProofRecord['verdict']): ProofRecord => {
   };
 };
 
-test('a backup that is proven in part is restored by its name, and the plan says the doubt', async () => {
+test('a backup that is proven in part is restored by its name, and the plan says the doubt and what goes back', async () => {
   const cloud = await startCloud();
   try {
     const bucket = await cloud.bucket('restore-store');
@@ -40,6 +42,16 @@ test('a backup that is proven in part is restored by its name, and the plan says
     };
     const prepare = (wanted: string) => prepareEtcdRestore({ context } as Sources, 'zone03', wanted);
     assert.match((await prepare('1a2b3c4d')).plan, /in doubt +not compared: nonce: NOSPACE on member 1/);
+    const { plan: without } = await prepare('1a2b3c4d');
+    assert.match(without, /^services .* vanish: none$/m);
+    const at = (time: string) => ({ ...recordedService('web'), at: `2026-02-01T${time}:00.000Z` });
+    const record = { format: 1, zone: 'zone03', zoneCreatedAt: CREATED, updatedAt: CREATED };
+    await put(servicesRecordKey('zone03'), { ...record, services: { db: at('11:00'), web: at('13:00') } });
+    const { plan } = await prepare('1a2b3c4d');
+    assert.match(plan, /^services +changed since, .* or vanish: web\n +not changed since: db;/m);
+    assert.match(plan, /^cannot be undone once the zone works again: director-0 is gone for good/m);
+    await put(servicesRecordKey('zone03'), 'damaged');
+    assert.match((await prepare('1a2b3c4d')).plan, /^services +unknown/m);
     const refused = (message: RegExp) => (error: unknown) =>
       error instanceof ClientError && message.test(error.message);
     await assert.rejects(prepare('latest'), refused(/Cannot find a proven backup/));

@@ -5,6 +5,7 @@ import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { ChangeResourceRecordSetsCommand, CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import type { Client } from '@temporalio/client';
 import { recordSetOf } from '../../activities/cloud/record-sets.ts';
+import { prepareDestroyZone } from '../../clients/requests/destroy-zone.ts';
 import type { Sources } from '../../clients/requests/sources.ts';
 import { prepareUpgradeZone } from '../../clients/requests/upgrade-zone.ts';
 import { servicesRecordKey } from '../../domain/services/record.ts';
@@ -18,6 +19,7 @@ import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 
 const bucket = 'plans-store';
 const NOTHING: ClusterMade = { volumes: 0, loadBalancers: 0 };
+const SOME: ClusterMade = { volumes: 3, loadBalancers: 2, kept: 'pv-1 of default/db' };
 
 let cloud: Cloud;
 before(async () => {
@@ -104,4 +106,29 @@ test('an upgrade names the records that it does not move', async () => {
   const { plan } = await upgrade();
   assert.match(plan, /^Names: \*\.prod\.example\.com lead to zone\d\d, no longer to zone03$/m);
   assert.match(plan, /^Not moved: shop\.prod\.example\.com; lead them to border\.zone\d\d\.prod/m);
+});
+
+test('an upgrade says which volumes are given up and what ends with the old zone, and has a picture', async () => {
+  await writeZone();
+  await assert.rejects(upgrade(SOME), { type: 'Conflict' });
+  const { plan, picture } = await upgrade(SOME, true);
+  assert.match(plan, /^Volumes: given up by --lose-volumes: pv-1 of default\/db$/m);
+  assert.match(plan, /^closes TCP .* of border\.zone03\.prod\.example\.com$/m);
+  assert.match(plan, /^cannot be undone: its machines/m);
+  assert.match(picture?.() ?? '', /<svg/);
+});
+
+test('a destruction says what it stops, and what it deletes and leaves of all that the cluster has made', async () => {
+  await writeZone();
+  const { plan } = await prepareDestroyZone(sourcesWith(SOME), 'zone03');
+  assert.match(plan, /^stops services: web$/m);
+  assert.match(plan, /^deletes the 2 load balancers .*\n.* 3 volumes that are declared recreatable$/m);
+  assert.match(plan, /^leaves volumes in the account: pv-1 of default\/db$/m);
+});
+
+test('where nobody answers, a destruction has a plan that says what is not known', async () => {
+  await writeZone();
+  const { plan } = await prepareDestroyZone(sourcesWith(), 'zone03');
+  assert.match(plan, /^nobody says which load balancers and volumes its cluster has made/m);
+  assert.match(plan, /kept elsewhere, and DNS does not answer, so any of them may lead to zone03$/m);
 });
