@@ -3,7 +3,7 @@ import { gzipSync } from 'node:zlib';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { renderedKey, type KubernetesObject, type ObjectRef } from '../../domain/zone/initial-resources.ts';
-import { unready } from '../../domain/zone/readiness.ts';
+import { lastingOf, unready } from '../../domain/zone/readiness.ts';
 import type { Clients } from '../cloud/clients.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes.ts';
 import { orNoObject } from '../cloud/kubernetes-errors.ts';
@@ -30,16 +30,7 @@ export const renderedLooks = ({ s3 }: Pick<Clients, 's3'>) => ({
   'resources.page': asActivity(
     'read initial resources',
     async ({ bucket, digest, from }: ResourcesWanted) => {
-      const name = { bucket, key: renderedKey(digest) };
-      const found = await readObject(s3, name, Context.current().cancellationSignal, MAX_BYTES);
-      if (found === undefined || sha256Hex(found.text) !== digest) {
-        const why = found === undefined ? 'it is gone' : 'it is not what was planned';
-        throw new ZonewrightError('GateFailed', `Cannot use "${bucket}/${name.key}": ${why}`);
-      }
-      const { namespace, objects: all } = JSON.parse(found.text) as {
-        readonly namespace: string;
-        readonly objects: readonly KubernetesObject[];
-      };
+      const { namespace, objects: all } = await mustReadRendered(s3, bucket, digest);
       const objects: string[] = [];
       let length = 0;
       for (const object of all.slice(from)) {
@@ -52,7 +43,29 @@ export const renderedLooks = ({ s3 }: Pick<Clients, 's3'>) => ({
       return { namespace, objects, ...(next < all.length ? { next } : {}) };
     },
   ),
+
+  /** Those objects of what a zone has begun with that are to go on working. */
+  'resources.lasting': asActivity(
+    'read initial resources',
+    async ({ bucket, digests }: { readonly bucket: string; readonly digests: readonly string[] }) => {
+      const all = await Promise.all(digests.map((digest) => mustReadRendered(s3, bucket, digest)));
+      return all.flatMap(({ namespace, objects }) => lastingOf(objects, namespace));
+    },
+  ),
 });
+
+async function mustReadRendered(s3: Clients['s3'], bucket: string, digest: string) {
+  const name = { bucket, key: renderedKey(digest) };
+  const found = await readObject(s3, name, Context.current().cancellationSignal, MAX_BYTES);
+  if (found === undefined || sha256Hex(found.text) !== digest) {
+    const why = found === undefined ? 'it is gone' : 'it is not what was planned';
+    throw new ZonewrightError('GateFailed', `Cannot use "${bucket}/${name.key}": ${why}`);
+  }
+  return JSON.parse(found.text) as {
+    readonly namespace: string;
+    readonly objects: readonly KubernetesObject[];
+  };
+}
 
 export const objectLooks = (access: KubernetesAccess) => ({
   /** Waits until each of these objects is what it shall be; says which are not, and why. */

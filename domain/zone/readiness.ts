@@ -1,5 +1,6 @@
 /** When something that Kubernetes was told is done, by what the object says of itself. */
 import { z } from 'zod';
+import type { KubernetesObject, ObjectRef } from './initial-resources.ts';
 
 const count = z.int().default(0);
 const seenSchema = z.object({
@@ -49,6 +50,17 @@ const OBSERVED = ['Deployment', 'StatefulSet', 'DaemonSet'];
 
 /** True for kinds that are not done once they are there. */
 export const becomesReady = (kind: string): boolean => kind in UNREADY;
+
+/** Those that may fall ill after they were ready. @param namespace of objects that name none */
+export const lastingOf = (objects: readonly KubernetesObject[], namespace: string): ObjectRef[] =>
+  objects
+    .filter(({ kind }) => OBSERVED.includes(kind) || kind === 'APIService')
+    .map(({ apiVersion, kind, metadata }) => ({
+      apiVersion,
+      kind,
+      name: metadata.name,
+      namespace: metadata.namespace ?? namespace,
+    }));
 
 /** Why an object is not ready yet; undefined when it is. A job may be gone by then: `ttlSecondsAfterFinished` of its own. */
 export function unready(kind: string, object: unknown): string | undefined {

@@ -69,6 +69,7 @@ export const answers: Answers = {
   'pod.remove': nothing,
   'objects.apply': () => [{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'metrics' }],
   'objects.ready': ({ objects }) => ({ ready: objects.length }),
+  'resources.lasting': () => [{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'metrics' }],
   // In two pages.
   'resources.page': ({ from }) => ({
     namespace: 'default',

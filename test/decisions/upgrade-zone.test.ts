@@ -15,6 +15,7 @@ world.recordSets = [
 /** All but what the account has for its next zone. */
 const GONE = world.stepsBelow('').filter((step) => world.manifest?.shared.includes(step) !== true);
 const NAMES = 'environment/names';
+const metrics = { name: 'metrics', digest: 'a'.repeat(64), kinds: { Deployment: 1 } };
 const input = { spec: zoneSpec({ zone: 4 }), facts: zoneFacts() };
 
 /** The new zone is as if it had never been, and the names lead where they led. */
@@ -60,6 +61,17 @@ decisions({ type: 'UpgradeZone', world, input, isAlone: true }, [
     answers: { 'apiserver.ready': inTurn(USUAL, fails('GateFailed', 'it has fallen ill')) },
     ...{ asks: { 'failure-1': NOBODY_ANSWERS }, then: 'GateFailed', says: /it has fallen ill/ },
     successor: 'destroyed',
+  },
+  {
+    when: 'a controller that the new zone has begun with dies once it serves',
+    input: { facts: zoneFacts({ resources: [metrics] }) },
+    answers: { 'objects.ready': inTurn(USUAL, USUAL, fails('NotYet', 'waiting for Deployment metrics')) },
+    ...{
+      asks: { 'failure-1': NOBODY_ANSWERS },
+      then: 'GateFailed',
+      says: /not healthy: .*Deployment metrics/,
+    },
+    ...{ left: [NAMES], successor: 'destroyed' },
   },
   {
     ...{ when: 'aborted while resolvers know the old zone', aborted: 'dns.leads', left: [NAMES] },

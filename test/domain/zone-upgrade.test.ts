@@ -4,6 +4,7 @@ import { clusterProblems } from '../../domain/cluster.ts';
 import { clusterMade, mustBeRecreatable } from '../../domain/zone/cluster-made.ts';
 import type { RecordedService } from '../../domain/services/record.ts';
 import type { RecordSetSeen } from '../../domain/zone/leading-records.ts';
+import { lastingOf } from '../../domain/zone/readiness.ts';
 import { planUpgrade } from '../../domain/upgrade.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { recordedService } from './recorded-service.ts';
@@ -73,4 +74,14 @@ test('what is wrong with a cluster is said once', () => {
     clusterProblems({ problems: [], nodes: [{ ...node, unready: 'it is silent', instances }] }),
     ['worker-0 is not ready: it is silent', 'web@1 is not ready'],
   );
+});
+
+test('of what a zone has begun with, that is watched which may fall ill', () => {
+  const objects = [
+    { apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'metrics' } },
+    { apiVersion: 'apps/v1', kind: 'DaemonSet', metadata: { name: 'policies', namespace: 'kube-system' } },
+    { apiVersion: 'batch/v1', kind: 'Job', metadata: { name: 'once' } },
+  ];
+  const watched = lastingOf(objects, 'team').map(({ namespace, name }) => `${namespace}/${name}`);
+  assert.deepEqual(watched, ['team/metrics', 'kube-system/policies']);
 });

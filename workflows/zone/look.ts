@@ -8,6 +8,7 @@ import { parse } from '../../domain/parse.ts';
 import { reasonOf } from '../../domain/reasons/failure.ts';
 import type { ClusterState, Wanted } from '../../domain/cluster.ts';
 import type { ClusterMade } from '../../domain/zone/cluster-made.ts';
+import type { ObjectRef } from '../../domain/zone/initial-resources.ts';
 import { scheduleLook, type LookInput, type LookName } from '../frame/activities.ts';
 import { LOOK } from '../frame/retries.ts';
 import { MS_A_MACHINE } from '../../domain/zone/health.ts';
@@ -113,6 +114,20 @@ export async function clusterOf(zone: string, wanted: Wanted = {}): Promise<Clus
   problems.push(...[components, nodes].flatMap(({ reason }) => reason ?? []));
   const seen = nodes.found === undefined ? { nodesUnseen: nodes.reason ?? '' } : { nodes: nodes.found };
   return { ...seen, problems };
+}
+
+/** Why some of these objects are not ready, asked once; nothing where all are. */
+export async function objectProblems(zone: string, objects: readonly ObjectRef[]): Promise<string[]> {
+  if (objects.length === 0) return [];
+  const what = 'initial resources';
+  const look = scheduleLook(
+    'objects.ready',
+    { objects },
+    { ...briefly(`looking at ${what}`), ...ONCE },
+    zone,
+  );
+  const { reason } = await orReason(what, look);
+  return reason === undefined ? [] : [reason];
 }
 
 /** A person waits for the answer, and can ask again. */

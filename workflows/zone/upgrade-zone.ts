@@ -40,10 +40,11 @@ export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
     const course = (operation.left as Course | undefined) ?? (await begin(operation, input));
     const { plan, soakUntil } = course;
     const { zone, to, names } = plan;
-    await staysHealthy(operation, to, soakUntil, () => goOn(operation, course));
+    const next = { zone: to, facts: input.facts };
+    await staysHealthy(operation, next, soakUntil, () => goOn(operation, course));
     const destroyed = await mayGo(operation, input, plan);
     // The answer may have taken days.
-    if (destroyed && patched(LOOKS_AGAIN)) await staysHealthy(operation, to, 0);
+    if (destroyed && patched(LOOKS_AGAIN)) await staysHealthy(operation, next, 0);
     if (destroyed)
       await operation.pastReturn(`the destruction of ${zone} has begun`, () =>
         doPart(operation, destroy(input, zone)),
@@ -69,7 +70,7 @@ async function begin(operation: Operation, input: Input): Promise<Course> {
   // Not before it is there: another zone of this name, which its creation found, is somebody else's.
   undoneBy(operation, create, destroy(input, to));
   const applied = await bringServices(operation, plan, bucket);
-  await staysHealthy(operation, to, 0);
+  await staysHealthy(operation, { zone: to, facts }, 0);
   if (patched(LOOKS_AGAIN)) await bringServices(operation, plan, bucket, applied);
   if (plan.names.length > 0) {
     undoneBy(operation, promote(input, to, zone), promote(input, zone, to));
