@@ -1,8 +1,9 @@
-/** What the plan of an upgrade says between the zone that is made and the one that goes. */
+/** What the plan of an upgrade says between the zone that is made and the one that goes, and what came of it. */
 import { duration } from '../../domain/durations.ts';
 import type { UpgradePlan } from '../../domain/upgrade.ts';
 import type { ClusterMade } from '../../domain/zone/cluster-made.ts';
 import { unseenText, type StillLed } from '../../domain/zone/still-led.ts';
+import type { ResultOf } from './request.ts';
 
 /** What is looked up in the old zone for people alone: it may change meanwhile, and is no part of the plan's hash. */
 export interface Seen {
@@ -39,3 +40,9 @@ function namesText({ zone, to, names }: UpgradePlan, environment: string, led: S
   if (names.length > 0) return `${names.join(', ')} lead to ${to}, no longer to ${zone}`;
   return `none is moved: ${unseenText(zone, led) ?? `*.${environment} is not led to border.${zone}.${environment}`}`;
 }
+
+export const upgradedText = ({ zone, to, names, destroyed }: ResultOf<'UpgradeZone'>): string =>
+  [
+    `${to} has taken the place of ${zone}${names.length === 0 ? '' : `: ${names.join(', ')} lead there`}`,
+    destroyed ? `${zone} is gone` : `${zone} is still there; "zonewright zone destroy ${zone}" ends it`,
+  ].join('\n');

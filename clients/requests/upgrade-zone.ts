@@ -16,9 +16,9 @@ import { lookAtClusterMade } from '../zones/look.ts';
 import { readZoneSpec, type ReadZoneSpec } from '../zones/read-spec.ts';
 import { requestCreation } from './create-zone.ts';
 import { goingIn, goingText } from './destroy-zone.ts';
-import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
+import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
-import { changesText, notMoved, type Seen } from './upgrade-text.ts';
+import { changesText, notMoved, upgradedText, type Seen } from './upgrade-text.ts';
 import { clusterMadeIn, endingLines } from './zone-ending.ts';
 
 export interface UpgradeWish {
@@ -160,9 +160,3 @@ async function mustLoseNothing(sources: Sources, zone: string): Promise<ClusterM
     },
   );
 }
-
-const upgradedText = ({ zone, to, names, destroyed }: ResultOf<'UpgradeZone'>): string =>
-  [
-    `${to} has taken the place of ${zone}${names.length === 0 ? '' : `: ${names.join(', ')} lead there`}`,
-    destroyed ? `${zone} is gone` : `${zone} is still there; "zonewright zone destroy ${zone}" ends it`,
-  ].join('\n');
