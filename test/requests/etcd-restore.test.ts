@@ -8,9 +8,9 @@ import { backupKeys, type ProofRecord } from '../../domain/etcd/backup.ts';
 import { servicesRecordKey } from '../../domain/services/record.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
+import { activeZone } from '../decisions/zones.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { recordedService } from '../domain/recorded-service.ts';
-import { activeZone } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 
 const { folder, claim, snapshot } = backup();
@@ -31,7 +31,7 @@ test('a backup that is proven in part is restored by its name, and the plan says
     const put = (Key: string, document: unknown) =>
       cloud.clients.s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body: JSON.stringify(document) }));
     const keys = backupKeys(folder);
-    await put(manifestKey('zone03'), activeZone({}, CREATED));
+    await put(manifestKey('zone03'), { ...activeZone().manifest, createdAt: CREATED });
     await put(keys.claim, claim);
     await put(keys.record, snapshot);
     await put(keys.proof('one'), proof('partly proven'));

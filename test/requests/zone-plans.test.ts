@@ -13,8 +13,9 @@ import type { ClusterMade } from '../../domain/zone/cluster-made.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
+import { activeZone } from '../decisions/zones.ts';
 import { recordedService } from '../domain/recorded-service.ts';
-import { activeZone, zoneFacts } from '../domain/zone-fixtures.ts';
+import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 
 const bucket = 'plans-store';
@@ -33,7 +34,8 @@ const put = (Key: string, document: unknown) =>
 
 /** Writes zone03 with the service `web`; without a hosted zone the names of its environment are kept elsewhere. */
 async function writeZone(changes: Partial<ZoneSpecInput> = {}, environmentHostedZoneId?: string) {
-  const manifest = { ...activeZone(changes), facts: { ...zoneFacts(), environmentHostedZoneId } };
+  const { manifest: made = assert.fail() } = activeZone(changes);
+  const manifest = { ...made, facts: { ...zoneFacts(), environmentHostedZoneId } };
   const { zone, createdAt } = manifest;
   await put(manifestKey(zone), manifest);
   const services = { web: recordedService('web') };
@@ -71,7 +73,7 @@ test('an upgrade by an image makes a zone like the old one under the first free 
   await writeZone();
   const { input, plan } = await upgrade();
   assert.deepEqual(input.spec, {
-    ...activeZone().spec,
+    ...zoneSpec(),
     zone: input.spec.zone,
     image: { id: cloud.front.sourceImageId },
   });
