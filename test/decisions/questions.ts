@@ -16,13 +16,12 @@ export const QUESTIONS: Readonly<Record<string, Offer>> = {
   drain: { choices: ['wait', 'skip-budgets', 'terminate', 'abort'], default: 'abort' },
   released: { choices: ['wait', 'leave'], default: 'leave' },
   destroy: { choices: ['approve', 'keep', 'roll-back'], default: 'keep' },
-  'destroy-again': { choices: ['approve', 'keep', 'roll-back'], default: 'keep' },
   'no-safety-backup': { choices: ['restore', 'abort'], default: 'abort' },
 };
 
 /** What tests call a question: those about a plan are named after it and the run. */
 export const nameOf = (id: string): string =>
-  id.replace(/^(approve|canary|destroy|destroy-again)-[0-9a-f]{12}$/, '$1');
+  id.replace(/^(approve|canary|destroy)-[0-9a-f]{12}(-\d+)?$/, '$1$2');
 
 /** What is asked about what cannot be undone: for an hour at most, since its zone is held meanwhile. */
 const UNDO_QUESTION_MS = 3_600_000;

@@ -41,7 +41,7 @@ decisions({ type: 'UpgradeZone', world, input, isAlone: true }, [
   {
     when: 'a record that was made by hand leads to the old zone',
     answers: { 'names.led': { names: ['shop.prod.example.com'] } },
-    asks: { destroy: 'approve', 'destroy-again': NOBODY_ANSWERS },
+    asks: { destroy: 'approve', 'destroy-2': NOBODY_ANSWERS },
     asking: /still lead to zone03: shop\.prod\.example\.com\. Lead them to border\.zone04\.prod\S+ first/,
     ...{ then: 'done', zone: 'active', successor: 'active' },
   },

@@ -27,9 +27,9 @@ export async function mayGo(
     patched(LOOKS_AT_NAMES)
       ? operation.look('names.led', { bucket, zone, names }, `looking which names lead to ${zone}`)
       : { names: [] };
-  for (let round = 0, led = await look(); ; round++) {
+  for (let round = 1, led = await look(); ; round++) {
     const choice = await operation.ask({
-      id: round === 0 ? `destroy-${questionKey(hash)}` : `destroy-again-${questionKey(`${hash}/${round}`)}`,
+      id: `destroy-${questionKey(hash)}${round === 1 ? '' : `-${round}`}`,
       text: questionText(plan, led, lost),
       choices: ['approve', 'keep', 'roll-back'],
       default: 'keep',
