@@ -128,6 +128,10 @@ test('units that must be there again after a failure restart for ever', () => {
   }
 });
 
+test('an API server that stops ends its watches, which it would wait a minute for', () => {
+  assert.match(unitText('kube-apiserver.service'), /--shutdown-watch-termination-grace-period=\ds/);
+});
+
 test('only root and the zone’s worker ask for the credentials of their machine', () => {
   for (const unit of UNIT_NAMES) {
     const user = /^User=(.*)$/m.exec(unitText(unit))?.[1] ?? 'root';
