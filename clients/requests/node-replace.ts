@@ -1,6 +1,6 @@
 import { withAws } from '../../connections/aws.ts';
 import { monthlyCosts } from '../../domain/costs.ts';
-import { planReplace, type ReplacePlan } from '../../domain/zone/replace.ts';
+import { planReplace } from '../../domain/zone/replace.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readPrices } from '../prices.ts';
 import { activeZone } from '../zones/find-zone.ts';
@@ -8,6 +8,7 @@ import { lookAtNode } from '../zones/look.ts';
 import { findMachine, machineStates } from '../zones/machines.ts';
 import { joinedText, joinText, mustBeOffered, mustHaveRoom } from './node-join.ts';
 import { removalText, removedText, type RemoveWish } from './node-remove.ts';
+import { takenOverText } from './update-plan.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 
@@ -59,22 +60,4 @@ export async function prepareNodeReplace(
         ? `${machine} has another machine: ${joined.instanceId} at ${joined.privateIp}, instead of ${removed.instanceId || 'none'}`
         : [joinedText(joined), removedText(removed)].join('\n'),
   });
-}
-
-/** What a slot keeps, and what the zone is without meanwhile. */
-export function takenOverText(
-  { role }: ReplacePlan['remove'],
-  { directors, borders }: NonNullable<ReplacePlan['inSlot']>,
-): string {
-  if (role === 'worker') return 'with its address and its data; the zone has a worker less meanwhile';
-  if (role === 'border') {
-    const meanwhile =
-      borders === 1
-        ? 'until that serves nobody reaches the zone, since there is no other border'
-        : 'names lead to the other borders meanwhile';
-    return `with its addresses, without the metrics and logs that it has kept; ${meanwhile}`;
-  }
-  return directors === 1
-    ? 'with its address and its data; until that serves the API of the zone does not answer, since there is no other director'
-    : 'with its address and its data, while the other directors serve';
 }

@@ -13,7 +13,7 @@ import { updateOutline, type UpdatePlan } from '../../domain/zone/update.ts';
 import type { Fate } from '../pictures/plan.ts';
 import { quotasText, type QuotaUse } from '../quotas.ts';
 import { table } from '../terminal/output.ts';
-import { takenOverText } from './node-replace.ts';
+import type { ReplacePlan } from '../../domain/zone/replace.ts';
 
 /** What an update means beside its plan; the hash has none of it. */
 export interface Consequences {
@@ -115,4 +115,22 @@ export function fatesOf({ moves, labels }: UpdatePlan, manifest: ZoneManifest): 
   for (const { machine } of moves.flatMap(({ join = [] }) => join))
     fates.set(machine.name, [machine, fates.has(machine.name) ? 'replaced' : 'created']);
   return [...fates.values()];
+}
+
+/** What a slot keeps, and what the zone is without meanwhile. */
+export function takenOverText(
+  { role }: ReplacePlan['remove'],
+  { directors, borders }: NonNullable<ReplacePlan['inSlot']>,
+): string {
+  if (role === 'worker') return 'with its address and its data; the zone has a worker less meanwhile';
+  if (role === 'border') {
+    const meanwhile =
+      borders === 1
+        ? 'until that serves nobody reaches the zone, since there is no other border'
+        : 'names lead to the other borders meanwhile';
+    return `with its addresses, without the metrics and logs that it has kept; ${meanwhile}`;
+  }
+  return directors === 1
+    ? 'with its address and its data; until that serves the API of the zone does not answer, since there is no other director'
+    : 'with its address and its data, while the other directors serve';
 }

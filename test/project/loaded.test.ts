@@ -51,6 +51,12 @@ test('a command that asks nothing of EC2 does not load its package', (t) => {
   assert.ok(!clients.includes('client-ec2'));
 });
 
+test('a zone is compared with its file without the client of Temporal', () => {
+  const files = filesLoadedBy('clients/requests/update-zone.ts', {});
+  assert.ok(files.includes('clients/requests/update-plan.ts'), files.join());
+  assert.ok(!files.some((path) => path.includes('/@temporalio/client/')));
+});
+
 test('nothing of OpenTelemetry is loaded where nobody wants traces', (t) => {
   const { env } = freshPerson(t);
   useTemporal(env, '127.0.0.1:1');
