@@ -38,7 +38,10 @@ export function securityGroupRulesEffect({
       ];
     },
 
-    create: (plan, { signal }) => authorizeMissing(plan, signal),
+    async create(plan, { signal }) {
+      await authorize(ec2, plan.groupId, plannedRules(plan), signal);
+      return { id: plan.groupId };
+    },
 
     /** Incoming and outgoing rules are two calls, so a crash leaves one half. */
     complete: (_ref, plan, { signal }) => authorizeMissing(plan, signal),
