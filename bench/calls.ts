@@ -16,6 +16,13 @@ export async function callsSince({ awsEndpoint }: SandboxState, sequence: number
   return (await response.json()) as Call[];
 }
 
+/** Those of workers and people, not of machines under their own roles: how many to S3, and how many to all else. */
+export function ownCalls(calls: readonly Pick<Call, 'service' | 'identity'>[]) {
+  const own = calls.filter(({ identity = '' }) => !/\/i-[0-9a-f]+$/.test(identity));
+  const s3 = own.filter(({ service }) => service === 's3').length;
+  return { s3, others: own.length - s3 };
+}
+
 export const lastSequence = (calls: readonly Call[]): number => calls.at(-1)?.sequence ?? 0;
 
 /** What a call does: reading, making, changing, removing. */

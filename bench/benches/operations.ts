@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { reset } from '../../sandbox/reset.ts';
 import type { SandboxState } from '../../sandbox/state.ts';
 import type { Bench } from '../bench.ts';
-import { callsSince, countCalls, lastSequence } from '../calls.ts';
+import { callsSince, countCalls, lastSequence, ownCalls } from '../calls.ts';
 import { runCli } from '../cli.ts';
 import { lastOf } from '../history.ts';
 import { withSandbox } from '../home.ts';
@@ -82,8 +82,16 @@ async function step(
   const before = lastSequence(await callsSince(state, 0));
   const { seconds, stdout } = await runCli(command);
   figures.add('command line, start to end', seconds, { unit: 's', group: type });
-  addOperation(figures, type, await lastOf(type), STAGES[type]);
+  const operation = await lastOf(type);
+  addOperation(figures, type, operation, STAGES[type]);
   const calls = await callsSince(state, before);
+  if (type === CREATE) {
+    const { s3, others } = ownCalls(calls);
+    const parts = operation.activities.filter((one) => one.type.endsWith('.create')).length;
+    const of = { unit: 'calls', group: type } as const;
+    figures.add('calls of workers and command line, outside S3', others, { ...of, target: 250 });
+    figures.add('the same to S3, a part', s3 / parts, { ...of, target: 2 });
+  }
   figures.add('calls to AWS', calls.length, { unit: 'calls', group: type });
   for (const [kind, count] of countCalls(calls))
     figures.add(`calls to AWS: ${kind}`, count, { unit: 'calls', group: type });

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseDocument } from 'yaml';
 import { sandboxHome, type SandboxState } from '../../sandbox/state.ts';
 import type { Bench } from '../bench.ts';
-import { callsSince, lastSequence } from '../calls.ts';
+import { callsSince, lastSequence, ownCalls } from '../calls.ts';
 import { runCli } from '../cli.ts';
 import { beyond, lastOf, stage } from '../history.ts';
 import { withSandbox } from '../home.ts';
@@ -20,7 +20,7 @@ const SETTLE_MS = 15_000;
 
 export const production: Bench = {
   name: 'production',
-  what: 'The life of a zone of three directors in slots, three workers and a border, all on this computer. "Beyond boots and AWS" is the time in which no activity waited for either. Calls include those of machines.',
+  what: 'The life of a zone of three directors in slots, three workers and a border, all on this computer. "Beyond boots and AWS" is the time in which no activity waited for either. Calls are those of workers and of the command line.',
   async run({ repeat, say }) {
     const figures = new Measurements();
     for (let round = 1; round <= repeat; round++) {
@@ -46,30 +46,29 @@ function zoneFile(): string {
 async function lifeOfZone(state: SandboxState, figures: Measurements): Promise<void> {
   const seconds = (group: string, name: string, value: number, target: number) =>
     figures.add(name, value, { unit: 's', group, target });
-  const command = async (group: string, ...words: string[]) => {
+  const command = async (group: string, words: readonly string[], target?: number) => {
     const before = lastSequence(await callsSince(state, 0));
     figures.add('command line, start to end', (await runCli([...words, '--yes'])).seconds, {
-      unit: 's',
-      group,
+      ...{ unit: 's', group },
+      ...(target && { target }),
     });
-    const calls = await callsSince(state, before);
-    const toS3 = calls.filter(({ service }) => service === 's3').length;
-    figures.add('calls to S3', toS3, { unit: 'calls', group });
-    figures.add('other calls to AWS', calls.length - toS3, { unit: 'calls', group });
+    const { s3, others } = ownCalls(await callsSince(state, before));
+    figures.add('calls to S3', s3, { unit: 'calls', group });
+    figures.add('other calls to AWS', others, { unit: 'calls', group });
   };
-  const operation = (type: string, ...words: string[]) => command(type, ...words).then(() => lastOf(type));
+  const operation = (type: string, ...words: string[]) => command(type, words).then(() => lastOf(type));
   const file = zoneFile();
   await runCli(['image', 'bake', join(EXAMPLES, 'images/zone')]);
   const created = await operation('CreateZone', 'zone', 'create', file);
   seconds('CreateZone', 'beyond boots and AWS', beyond(created, WAITS), 15);
   await sleep(SETTLE_MS);
-  await command('an update with nothing to do', 'zone', 'update', file);
+  await command('an update with nothing to do', ['zone', 'update', file], 1.5);
   const joined = await operation('NodeJoin', 'node', 'join', ZONE);
   seconds('NodeJoin', 'beyond boots and AWS', beyond(joined, WAITS), 3);
   const removed = await operation('NodeRemove', 'node', 'remove', ZONE, 'worker-3');
   seconds('NodeRemove', 'whole operation, of an idle worker', removed.seconds, 3);
-  await command('PromoteZone', 'zone', 'promote', ZONE);
-  await command('NodeReplace of a director in its slot', 'node', 'replace', ZONE, 'director-1');
+  await command('PromoteZone', ['zone', 'promote', ZONE]);
+  await command('NodeReplace of a director in its slot', ['node', 'replace', ZONE, 'director-1']);
   await runCli(['zone', 'promote', ZONE, '--withdraw', '--yes']);
   const destroyed = await operation('DestroyZone', 'zone', 'destroy', ZONE);
   const looks = stage(destroyed, ({ type }) => type === 'sweep') ?? 0;

@@ -5,6 +5,7 @@
 import { ModifyInstanceAttributeCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
+import { ownCalls } from '../../bench/calls.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { mustBeSmall } from '../decisions/histories.ts';
@@ -23,9 +24,7 @@ const KEEP = ['--yes', '--on-failure', 'keep'];
 async function callsOf(what: string, body: () => Promise<unknown>) {
   const [since, began] = [(await front().calls()).at(-1)?.sequence, Date.now()];
   await body();
-  const ours = (await front().calls(since)).filter(({ identity = '' }) => !/\/i-[0-9a-f]+$/.test(identity));
-  const s3 = ours.filter(({ service }) => service === 's3').length;
-  const others = ours.length - s3;
+  const { s3, others } = ownCalls(await front().calls(since));
   console.log(
     `${what}: ${Math.round((Date.now() - began) / 1_000)} s, ${others} calls outside S3, ${s3} to S3`,
   );
