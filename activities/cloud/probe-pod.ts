@@ -25,7 +25,10 @@ printf 'Content-Type: text/plain\r\n\r\n'
 nslookup -type=a -timeout=2 -retry=10 "$QUERY_STRING" 2>&1
 END
 chmod 755 cgi-bin/resolve
-exec httpd -f -p ${port} -h /tmp/www`;
+# As the first process httpd would ignore SIGTERM, and a machine that halts would wait for it.
+trap 'exit 0' TERM
+httpd -f -p ${port} -h /tmp/www &
+wait $!`;
 
 /** It serves a nonce, and answers `cgi-bin/resolve?<name>` with what its own resolver says. */
 export const probePod = ({ name, image = IMAGE, node }: ProbePod, nonce: string, port: number): V1Pod => ({
