@@ -1,6 +1,6 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
+import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { kubernetesOf, type Extra, type Recipe } from '../../domain/recipe.ts';
 import { mustBeAccount } from '../account.ts';
@@ -9,12 +9,15 @@ import { placeMachines } from '../offers.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
 import { packRecipe, type PackedRecipe } from '../recipes/pack.ts';
 import { uploadRecipe } from '../recipes/upload.ts';
+import { findVerified, type BakedImage } from './catalog.ts';
 import { findSourceImage, type SourceImage } from './source-image.ts';
 
 export interface BakeRequest {
   readonly workflowId: string;
   readonly packed: PackedRecipe;
   readonly sourceImage: SourceImage;
+  /** Its image, where that is there already: no builder is needed then. */
+  readonly baked: BakedImage | undefined;
   /** What `BakeAmi` takes, but for actor and reason. */
   readonly input: {
     readonly environment: string;
@@ -77,8 +80,15 @@ export async function requestBake(
       ...(kubernetes !== undefined && { kubernetes }),
     },
   };
+  const baked = await withAws(context, async (aws) => {
+    const there = await findVerified(aws, { bake: bakeId(content) });
+    const needs = { vpcs: 1, addresses: 0, instanceTypes: [instanceType] };
+    if (there === undefined) await mustHaveQuota(aws, context, `${folder}/recipe.yaml`, needs);
+    return there;
+  });
   const { environment, store } = context;
   return {
+    baked,
     workflowId: bakeWorkflowId(content),
     packed,
     sourceImage,
@@ -103,7 +113,6 @@ async function askAws(
     mustBeAccount(aws, context),
     findSourceImage(aws, source, architecture),
     placeMachines(aws, file, architecture, [{ path: 'instanceType', ...builder }]),
-    mustHaveQuota(aws, context, file, { vpcs: 1, addresses: 0, instanceTypes: [builder.instanceType] }),
   ]);
   if ('expected' in sourceImage)
     throw new InvalidInput(file, [{ path: 'source.image', value: source, expected: sourceImage.expected }]);

@@ -1,7 +1,6 @@
 import { asClientError, withAws } from '../../connections/aws.ts';
 import { bakeId } from '../../domain/image/bake.ts';
 import { followBakeLog } from '../images/bake-log.ts';
-import { findVerified, type BakedImage } from '../images/catalog.ts';
 import { requestBake, sendRecipe, type BakeRequest, type Builder } from '../images/request-bake.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
@@ -28,9 +27,7 @@ export async function prepareBakeAmi(
     ...(availabilityZone === undefined ? {} : { availabilityZone }),
   };
   try {
-    const bake = await requestBake(context, { folder, resolveTool, onProgress, ...wishes });
-    const there = await withAws(context, (aws) => findVerified(aws, { bake: bakeId(bake.input.content) }));
-    return bakeRequest(sources, bake, there);
+    return bakeRequest(sources, await requestBake(context, { folder, resolveTool, onProgress, ...wishes }));
   } catch (error) {
     throw asClientError(context, error);
   }
@@ -40,15 +37,15 @@ export async function prepareBakeAmi(
 export function bakeRequest(
   { context, progress }: Pick<Sources, 'context' | 'progress'>,
   bake: BakeRequest,
-  there?: BakedImage,
 ): OperationRequest<'BakeAmi'> {
   const { content } = bake.input;
+  const there = bake.baked;
   const id = bakeId(content);
   return operationRequest({
     type: 'BakeAmi',
     id: bake.workflowId,
     question: `Bake ${content.recipe.name}?`,
-    plan: planText(id, bake, there),
+    plan: planText(id, bake),
     document: { bake: id, content, image: there?.id ?? null },
     hash: id,
     input: bake.input,
@@ -68,7 +65,7 @@ export function bakeRequest(
   });
 }
 
-function planText(id: string, { input, sourceImage }: BakeRequest, there: BakedImage | undefined): string {
+function planText(id: string, { input, sourceImage, baked: there }: BakeRequest): string {
   const { recipe, accountId } = input.content;
   return [
     `bake      ${id}`,

@@ -1,7 +1,6 @@
 /** From a person's zone file to the plan of a zone: finds out what the plan needs to know. Changes nothing. */
 import { dirname } from 'node:path';
 import { InvalidInput } from '../../domain/errors.ts';
-import { bakeId } from '../../domain/image/bake.ts';
 import { EXTRAS } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/facts.ts';
 import { planZone } from '../../domain/zone/plan.ts';
@@ -161,7 +160,7 @@ export async function imageOf(
   const expected = otherKubernetes(facts.kubernetes, spec.kubernetes.version);
   if (expected !== undefined)
     throw new InvalidInput(file, [{ path: 'image.recipe', value: spec.image.recipe, expected }]);
-  const baked = await findVerified(aws, { bake: bakeId(bake.input.content) });
+  const { baked } = bake;
   return { ...facts, bake, ...(baked === undefined ? {} : { imageId: baked.id }) };
 }
 

@@ -42,6 +42,7 @@ import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import { emptyRecord, servicesRecordKey } from '../../domain/services/record.ts';
 import { manifestKey, newManifest } from '../../domain/zone/manifest.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import { MANY } from '../../sandbox/aws/profiles.ts';
 import { startCloud } from '../activities/emulator.ts';
 import type { Cloud } from '../activities/emulator.ts';
 import { servicesOf, withServices } from '../decisions/running-services.ts';
@@ -469,6 +470,20 @@ test('image bake --plan says what would be baked and puts nothing into the zone 
   const recipes = { Bucket: BUCKET, Prefix: recipeKey(content.recipe.digest) };
   const { Contents = [] } = await cloud.clients.s3.send(new ListObjectsV2Command(recipes));
   assert.deepEqual(Contents, []);
+});
+
+test('an image that is there needs no room for a builder', async (t) => {
+  const { folder, run } = person(t);
+  const source = await registerImage('another-source', {});
+  const recipe = { name: 'baked', architecture: 'x86_64', instanceType: 't3.small' };
+  writeFileSync(join(folder, 'recipe.yaml'), stringify(recipe));
+  const plan = (...more: string[]) => run('image', 'bake', folder, '--source', source, '--plan', ...more);
+  const { bake } = JSON.parse((await plan('--json')).stdout);
+  await cloud.front.raiseQuotas({ vCpus: 1 });
+  t.after(() => cloud.front.raiseQuotas({ vCpus: MANY }));
+  assert.match((await plan()).stderr, /quota of vCPUs/);
+  await registerImage('baked-before', { 'zonewright:bake': bake, [VERIFIED_TAG]: 'true' });
+  assert.match((await plan()).stdout, /verified: nothing would be done/);
 });
 
 test('an image of a name is one of this account, unless its owner is named', async (t) => {
