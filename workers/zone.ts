@@ -103,7 +103,13 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerProcess = {}): 
   void keepHostGroups(access, ended.signal, (error) =>
     say({ level: 'WARN', message: 'cannot write the hosts of services', error: reasonOf(error) }),
   );
+  process.once('SIGTERM', () => exitOnceStopped(worker));
   await worker.run();
   ended.abort();
   await connection.close();
+}
+
+/** With all work handed back it says farewell to Temporal: where that is out of reach, a border that halts would wait half a minute. */
+function exitOnceStopped(worker: Worker): void {
+  setInterval(() => worker.getState() === 'STOPPED' && process.exit(), 1_000).unref();
 }
