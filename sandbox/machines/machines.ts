@@ -132,8 +132,9 @@ class SystemdMachines implements Machines {
     const machine = this.#watch(spec, child);
     const record = { instanceId: spec.instanceId, pid: machine.pid, startTicks: startTicks(machine.pid) };
     await writeFile(disk.record, JSON.stringify(record));
-    await eventually(BOOT_MILLISECONDS, () => child.exitCode !== null || initOf(machine.pid) !== undefined);
-    if (child.exitCode === null && initOf(machine.pid) !== undefined) return;
+    // Seen once is enough: while nspawn takes it over from a child of its own, a second look may miss it.
+    const isSettled = () => child.exitCode !== null || initOf(machine.pid) !== undefined;
+    if ((await eventually(BOOT_MILLISECONDS, isSettled)) && child.exitCode === null) return;
     await machine.kill();
     const words = (await this.console(spec.instanceId)).trim();
     throw new MachineError(
