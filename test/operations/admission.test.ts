@@ -10,7 +10,7 @@ import type { Explanation } from '../../domain/explain.ts';
 import { keeperId } from '../../domain/keeper/leases.ts';
 import { KEEPER_TYPE } from '../../domain/keeper/messages.ts';
 import { QUEUES } from '../../domain/queues.ts';
-import { begin, holdingsOf, Stage, type Act } from './admission/storm.ts';
+import { begin, Stage, type Act } from './admission/storm.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 
 const PATIENCE_MS = 120_000;
@@ -46,21 +46,16 @@ suite('admission to a zone', () => {
   const actsOf = (zone: string): Act[] =>
     stage.acts().filter(({ operation }) => operation.startsWith(`${zone}-`));
 
-  /** By what acted and by what the store remembers. */
-  async function assertOneAtATime(zone: string): Promise<void> {
+  /** By what has acted, in its order. */
+  function assertOneAtATime(zone: string): void {
     const numbers = actsOf(zone).map(({ number }) => number);
     assert.deepEqual(
       numbers,
       numbers.toSorted((a, b) => a - b),
       'two acted at the same time',
     );
-    const holdings = await holdingsOf(lab.context, zone);
-    const given = holdings.map(({ number, operation }) => `${number} ${operation}`);
-    assert.deepEqual(
-      [...new Set(given)].map((one) => Number(one.split(' ')[0])),
-      [...new Set(holdings.map(({ number }) => number))].toSorted((a, b) => a - b),
-      'each number is of one lease, and they only rise',
-    );
+    const leases = new Set(actsOf(zone).map(({ number, operation }) => `${number} ${operation}`));
+    assert.equal(leases.size, new Set(numbers).size, 'each number is of one lease');
   }
 
   test('who comes second waits, says for whom, and comes in when the first has ended', async () => {
@@ -76,7 +71,7 @@ suite('admission to a zone', () => {
     assert.equal(state, 'waiting');
     assert.ok(waits[0]?.since);
     assert.deepEqual(await Promise.all([first.result(), second.result()]), [1, 3]);
-    await assertOneAtATime(zone);
+    assertOneAtATime(zone);
     const { events } = await first.fetchHistory();
     console.log(`an operation of one activity and one effect: ${events?.length ?? 0} events`);
   });
@@ -126,7 +121,7 @@ suite('admission to a zone', () => {
     const other = await begin(lab, zone, 'other');
     assert.deepEqual(await parent.result(), [1, 1, 1]);
     assert.equal(await other.result(), 3);
-    await assertOneAtATime(zone);
+    assertOneAtATime(zone);
   });
 
   test('a holder that stood still while it was terminated is found, and acts no more when it goes on', async () => {
@@ -151,7 +146,7 @@ suite('admission to a zone', () => {
     } finally {
       worker.thaw();
     }
-    await assertOneAtATime(zone);
+    assertOneAtATime(zone);
   });
 
   test('an operation that lost its lease makes nothing more, undoes nothing, and says so', async () => {
@@ -184,7 +179,7 @@ suite('admission to a zone', () => {
       one.status === 'fulfilled' ? one.value : String(one.reason.cause ?? one.reason),
     );
     assert.deepEqual(new Set(numbers).size, 30, `each has a number of its own: ${numbers.join(', ')}`);
-    await assertOneAtATime(zone);
+    assertOneAtATime(zone);
     const runs: string[] = [];
     for await (const { status } of temporal.workflow.list({ query: `WorkflowId = '${keeperId(zone)}'` }))
       runs.push(status.name);

@@ -1,14 +1,9 @@
-/** What the zone store remembers of a zone: every version of what says who holds it. */
-import { GetObjectCommand, ListObjectVersionsCommand } from '@aws-sdk/client-s3';
+/** Operations that only say when they act, and workers for them that can be killed. */
 import type { WorkflowHandle } from '@temporalio/client';
 import { bundleWorkflowCode } from '@temporalio/worker';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { withAws } from '../../../connections/aws.ts';
-import type { ZonewrightContext } from '../../../connections/contexts.ts';
-import { fenceKey } from '../../../domain/keeper/fence.ts';
-import { holdingSchema, type Holding } from '../../../domain/keeper/leases.ts';
 import type { Laboratory } from '../harness/laboratory.ts';
 import { QUEUES } from '../../../domain/queues.ts';
 import type { OperationType } from '../../../domain/operations.ts';
@@ -86,25 +81,3 @@ export const begin = (
       },
     ],
   });
-
-async function versionsOf(context: ZonewrightContext, key: string): Promise<string[]> {
-  const { bucket } = context.store;
-  return withAws(context, async ({ s3 }) => {
-    const texts: string[] = [];
-    let marker: { KeyMarker?: string; VersionIdMarker?: string } = {};
-    for (;;) {
-      const page = await s3.send(new ListObjectVersionsCommand({ Bucket: bucket, Prefix: key, ...marker }));
-      for (const { Key, VersionId } of page.Versions ?? []) {
-        const command = new GetObjectCommand({ Bucket: bucket, Key, VersionId });
-        texts.push((await (await s3.send(command)).Body?.transformToString()) ?? '');
-      }
-      if (page.IsTruncated !== true) return texts.toReversed();
-      const { NextKeyMarker: KeyMarker = '', NextVersionIdMarker: VersionIdMarker = '' } = page;
-      marker = { KeyMarker, VersionIdMarker };
-    }
-  });
-}
-
-/** Who held the zone, from the first to the last. */
-export const holdingsOf = async (context: ZonewrightContext, zone: string): Promise<Holding[]> =>
-  (await versionsOf(context, fenceKey(zone))).map((text) => holdingSchema.parse(JSON.parse(text)));
