@@ -80,7 +80,7 @@ async function step(
   command: readonly string[],
 ): Promise<string> {
   const before = lastSequence(await callsSince(state, 0));
-  const { seconds, stdout } = await runCli(command);
+  const { seconds, stdout } = await runCli([...command, '--on-failure', 'keep']);
   figures.add('command line, start to end', seconds, { unit: 's', group: type });
   const operation = await lastOf(type);
   addOperation(figures, type, operation, STAGES[type]);

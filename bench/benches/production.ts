@@ -48,7 +48,9 @@ async function lifeOfZone(state: SandboxState, figures: Measurements): Promise<v
     figures.add(name, value, { unit: 's', group, target });
   const command = async (group: string, words: readonly string[], target?: number) => {
     const before = lastSequence(await callsSince(state, 0));
-    figures.add('command line, start to end', (await runCli([...words, '--yes'])).seconds, {
+    // Nobody is there to answer a question.
+    const ran = await runCli([...words, '--yes', '--on-failure', 'keep']);
+    figures.add('command line, start to end', ran.seconds, {
       ...{ unit: 's', group },
       ...(target && { target }),
     });
