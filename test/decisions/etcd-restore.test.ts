@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import type { ProofRecord } from '../../domain/etcd/backup.ts';
 import { fails, inTurn, USUAL, type Script } from './cloud.ts';
 import { decisions, type Case } from './decisions.ts';
@@ -28,6 +29,9 @@ decisions({ type: 'EtcdRestore', world: damaged, input: { backup: 'nightly' } },
   },
 ]);
 
+const WORKERS = ['worker-0', 'worker-1'].map((name) => world.idOf(`machines/${name}/instance`));
+const admitted: unknown[] = [];
+
 const untilItWorks = [
   'etcd.snapshot',
   'etcd.prove',
@@ -40,6 +44,23 @@ const untilItWorks = [
 
 decisions({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
   { when: 'etcd answers', then: 'done', gone: OLD, left: [BACKUP, ...FRESH] },
+  {
+    ...{
+      when: 'its workers have registered by themselves',
+      then: 'done',
+      gone: OLD,
+      left: [BACKUP, ...FRESH],
+    },
+    answers: {
+      'nodes.list': WORKERS,
+      'restored.add': ({ kind, plans }) => {
+        if (kind === 'node-admission')
+          admitted.push(...plans.map((plan) => 'instanceId' in plan && plan.instanceId));
+        return USUAL;
+      },
+    },
+    also: () => assert.deepEqual(admitted, WORKERS),
+  },
   { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
 
   // What is there cannot be backed up first.

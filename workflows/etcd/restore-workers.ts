@@ -2,6 +2,7 @@
  * Workers of a zone whose etcd was brought back: it knows those of its own time. Who left since is forgotten, with the
  * pods that nobody else would give up; who joined since registers anew, which kubelets do at boot only.
  */
+import { patched } from '@temporalio/workflow';
 import { isHost } from '../../domain/hosts.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { nodeAdmission } from '../../domain/resources/node-admission.ts';
@@ -45,7 +46,7 @@ export async function workersJoinAgain(operation: Operation, place: Place): Prom
   const on = workers.filter(({ instanceId }) => !gone.includes(instanceId) && !stopped.includes(instanceId));
   const unknown = on.filter(({ instanceId }) => !known.includes(instanceId));
   await register(operation, zone, on, unknown);
-  await admit(operation, place, unknown);
+  await admit(operation, place, patched('restore-admits-all') ? on : unknown);
 }
 
 const idsOf = (workers: readonly Worker[]): string[] => workers.map(({ instanceId }) => instanceId);
@@ -78,14 +79,17 @@ async function register(
   );
 }
 
-/** As they were admitted when they joined; one whose join was stopped before that is not. */
+/**
+ * As the manifest says; one whose join was stopped before that is not. Also those that etcd knows: one may have registered by
+ * itself a moment ago, have been joining when the backup was made, or have been labelled since.
+ */
 async function admit(operation: Operation, place: Place, workers: readonly Worker[]): Promise<void> {
   const steps = workers.map(({ machine }) => admissionStep(machine));
   const parts = await partsOfSteps(operation, place, steps, 'reading how they were admitted');
   await catchUp(operation, place.zone, 'add', {
     step: 'nodes/joined',
     kind: 'node-admission',
-    summary: 'letting the nodes that have joined since take work again',
+    summary: 'letting all nodes take work, with the labels that they have now',
     plans: parts.map(({ plan }) => nodeAdmission.plan.parse(plan)),
   });
 }
