@@ -29,7 +29,7 @@ decisions({ type: 'EtcdRestore', world: damaged, input: { backup: 'nightly' } },
   },
 ]);
 
-const WORKERS = ['worker-0', 'worker-1'].map((name) => world.idOf(`machines/${name}/instance`));
+const WORKERS = [world.idOf('machines/worker-0/instance')];
 const admitted: unknown[] = [];
 
 const untilItWorks = [
