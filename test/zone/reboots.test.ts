@@ -7,7 +7,7 @@ import { connectTemporal } from '../../connections/temporal.ts';
 import { drawPoints } from '../operations/harness/kills.ts';
 import { bornAt, machinesOf, reboot } from '../system/machines.ts';
 import { good, root, until } from '../system/person.ts';
-import { reached } from './mishaps.ts';
+import { reached, send } from './mishaps.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
 
@@ -24,6 +24,12 @@ suite('all machines boot again', { timeout: 4_800_000 }, () => {
   const on = (noun: string, verb: string, ...more: string[]) =>
     good(noun, verb, zone.name, ...more, '--on-failure', 'roll-back');
 
+  /** It would be over in a second: the zone's worker stands still until it boots again. */
+  const label = async () => {
+    await send('STOP', await zone.machine('border-0'), 'zonewright-zone-worker');
+    await on('node', 'label', 'worker-0', 'example.com/rack=a', '--yes');
+  };
+
   /** Each with the latest event after which it happens, and how many machines run in the end. */
   const LIFE: readonly (readonly [
     type: string,
@@ -32,7 +38,7 @@ suite('all machines boot again', { timeout: 4_800_000 }, () => {
     running: number,
   ])[] = [
     ['CreateZone', () => zone.create({}), 500, 3],
-    ['LabelNode', () => on('node', 'label', 'worker-0', 'example.com/rack=a', '--yes'), 15, 3],
+    ['LabelNode', label, 15, 3],
     ['ProveBackup', () => on('etcd', 'backup').then(() => on('etcd', 'prove')), 15, 3],
     ['UpdateZone', () => zone.update({ 'workers.0.count': 2 }), 130, 4],
     ['NodeReplace', () => on('node', 'replace', 'worker-0', '--yes'), 200, 4],
