@@ -39,7 +39,7 @@ suite('a zone of machines whose Temporal is lost', { timeout: 2_400_000 }, () =>
     await until('its question', 180, asks);
   };
 
-  test('thrown away during a roll: no request is lost, and the next roll leaves one generation', async (t) => {
+  test('thrown away during a roll: no request is lost, and a later roll leaves one generation', async (t) => {
     const load = zone.load();
     t.after(() => load.stop());
     await restartUntilAsked();
@@ -49,6 +49,9 @@ suite('a zone of machines whose Temporal is lost', { timeout: 2_400_000 }, () =>
     const { lost } = await json<AdoptionPlan>('zone', 'adopt', zone.name, '--plan');
     assert.match(lost[0]?.what ?? '', /^RollingServiceUpdate/);
     await good('zone', 'adopt', zone.name, '--yes');
+    // Planned from a record that has all instances of the lost roll, where only its canary runs. The refusal corrects that.
+    const refused = await run('service', 'restart', zone.name, 'web', '--yes');
+    assert.match(refused.stderr, /look at the plan again \(nothing was made\)/);
     await restartUntilAsked();
     await good('op', 'decide', ROLL, 'continue');
     await good('op', 'show', ROLL, '--follow');
