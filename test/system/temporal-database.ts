@@ -16,10 +16,10 @@ const remove = () => {
   for (const file of globSync(`${database()}*`)) rmSync(file);
 };
 
-/** Ends Temporal, does something to its database, and starts it again beside the rest. */
-async function whileDown(change: () => void): Promise<void> {
+/** Ends Temporal and these other processes, does something to its database, and starts them again beside the rest. */
+async function whileDown(change: () => void, ...others: string[]): Promise<void> {
   await endProcesses(
-    sandbox().processes.filter(({ name }) => name === 'temporal'),
+    sandbox().processes.filter(({ name }) => ['temporal', ...others].includes(name)),
     5_000,
   );
   change();
@@ -29,7 +29,7 @@ async function whileDown(change: () => void): Promise<void> {
 /** Another Temporal answers afterwards, which knows nothing. */
 export const loseTemporal = (): Promise<void> => whileDown(remove);
 
-/** @returns what brings the database back as it is now */
+/** @returns what brings the database back as it is now; no worker lives through that, as it would remember what came later */
 export async function copyTemporal(): Promise<() => Promise<void>> {
   const copy = join(mkdtempSync(join(tmpdir(), 'zonewright-temporal-')), 'copy.db');
   await whileDown(() => copyTo(database(), copy));
@@ -37,5 +37,5 @@ export async function copyTemporal(): Promise<() => Promise<void>> {
     whileDown(() => {
       remove();
       copyTo(copy, database());
-    });
+    }, 'workers');
 }
