@@ -145,7 +145,7 @@ suite('people', { timeout: 600_000 }, () => {
     assert.deepEqual(there, {
       format: 'ran/1',
       exitCode: 7,
-      stdout: `${machine('worker-0').id}.worker.zone.local\n`,
+      stdout: `${machine('worker-0').id}.worker-0.zone.local\n`,
       stderr: "it's  me\n",
     });
     for (const name of ['border-0', 'director-0'])
