@@ -28,6 +28,8 @@ interface Said {
   active: boolean;
   /** False once the store says so; only a look that returns reads it. */
   approved?: false;
+  /** Looks at EC2 that are at work now see nothing any more, as if their process had died. */
+  deaths?: number;
   off: string[];
   silent: ClusterHealth['silent'];
 }
@@ -38,10 +40,11 @@ suite('the watch of a zone', () => {
   const over = Promise.withResolvers<void>();
   const zones = new Map<string, Said>();
   const machines = async ({ zone, known, limitMs }: MachinesWatched): Promise<MachinesSeen> => {
-    for (;;) {
-      const { active, approved = true, off } = zones.get(zone)!;
+    for (const born = zones.get(zone)?.deaths; ;) {
+      const { active, approved = true, off, deaths } = zones.get(zone)!;
       const seen = { active: active && approved, names, machines: 4, off: off.map(stopped) };
-      if (!active || limitMs === 0 || knownOf(seen).join() !== known.join()) return seen;
+      const isNews = deaths === born && knownOf(seen).join() !== known.join();
+      if (!active || limitMs === 0 || isNews) return seen;
       await Context.current().sleep(20);
     }
   };
@@ -169,6 +172,18 @@ suite('the watch of a zone', () => {
     await env.client.workflow.getHandle('replace-zone06-director-0').signal('end');
     const { reason = '' } = await inputOf('replace-zone06-worker-1');
     assert.ok(reason.includes(`since ${during.off[1]?.since}`), reason);
+  });
+
+  test('asks EC2 anew once a border misses a machine, since who looked there may have died', async (t) => {
+    const { said, says } = await watch(t, 'zone08', { afterMs: HOUR });
+    said.off = ['worker-0'];
+    await says(({ off }) => off.length === 1);
+    const looks = async () =>
+      (await env.client.workflow.getHandle(watchId('zone08')).describe()).raw.pendingActivities;
+    const isAtWork = async () => (await looks())?.every(({ lastStartedTime }) => lastStartedTime);
+    await until('its looks to be at work', 60, isAtWork, 200);
+    Object.assign(said, { deaths: 1, off: ['worker-0', 'worker-1'], silent: { border: ['i-worker-1'] } });
+    await says(({ off }) => off.some(({ machine, state }) => machine === 'worker-1' && state === 'stopped'));
   });
 
   test('ends instead of replacing once its approval is withdrawn', async (t) => {

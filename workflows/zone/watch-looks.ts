@@ -4,6 +4,7 @@ import {
   CancellationScope,
   condition,
   isCancellation,
+  patched,
   sleep,
   TemporalFailure,
 } from '@temporalio/workflow';
@@ -66,6 +67,8 @@ export class Sight {
   readonly #place: Place;
   readonly #scope = new CancellationScope();
   #fromBorder: CancellationScope | undefined;
+  #atEc2: CancellationScope | undefined;
+  #silent: readonly string[] = [];
   #isNew = false;
 
   constructor(place: Place) {
@@ -104,8 +107,7 @@ export class Sight {
   async #watchMachines(): Promise<void> {
     for (let failures = 0; ;) {
       const before = typeof this.machines === 'object' ? this.machines : undefined;
-      const look = lookAtMachines(this.#place, before ? knownOf(before) : [], before ? LOOK_MS.machines : 0);
-      const seen = await look.catch(reasonOrThrow);
+      const seen = await this.#lookAtEc2(before);
       [this.machines, this.#isNew] = [seen, true];
       failures = typeof seen === 'string' ? failures + 1 : 0;
       if (typeof seen === 'string')
@@ -120,12 +122,33 @@ export class Sight {
     }
   }
 
+  /** @param before without it, what is seen now is answered */
+  async #lookAtEc2(before: MachinesSeen | undefined): Promise<MachinesSeen | string> {
+    const look = () =>
+      lookAtMachines(this.#place, before ? knownOf(before) : [], before ? LOOK_MS.machines : 0);
+    this.#atEc2 = new CancellationScope();
+    try {
+      return await this.#atEc2.run(look);
+    } catch (error) {
+      const isWanted = isCancellation(error) && !this.#scope.consideredCancelled;
+      return isWanted ? this.#lookAtEc2(undefined) : reasonOrThrow(error);
+    }
+  }
+
+  /** A look at EC2 whose process has died is missed after minutes: once a border misses somebody, another one begins. */
+  #noteSilent({ silent }: ClusterHealth): void {
+    const before = this.#silent;
+    this.#silent = Object.values(silent).flat();
+    if (this.#silent.some((id) => !before.includes(id)) && patched('silence-asks-ec2')) this.#atEc2?.cancel();
+  }
+
   async #watchCluster(seen: MachinesSeen): Promise<void> {
     for (let known: string | undefined, failures = 0; ;) {
       const health: ClusterHealth | string = await lookFromBorder(this.#place, seen, known).catch(
         reasonOrThrow,
       );
       [this.cluster, this.#isNew] = [health, true];
+      if (typeof health === 'object') this.#noteSilent(health);
       known = typeof health === 'string' ? undefined : gistOf(health);
       failures = known === undefined ? failures + 1 : 0;
       if (known === undefined) await sleep(troubleMs(failures), { summary: 'nobody in the zone answers' });
