@@ -26,3 +26,9 @@ export function temporalNow(): number {
 
 /** How long the activity has been tried, all attempts together. */
 export const ageMs = (): number => temporalNow() - Context.current().info.scheduledTimestampMs;
+
+/**
+ * For a wait that must not end early: the earlier of both clocks. A Temporal that was restarted may begin an attempt before the time
+ * that it has scheduled it for, which from here looks the same as a clock that is behind.
+ */
+export const surelyNow = (): number => Math.min(Date.now(), temporalNow());

@@ -1,3 +1,4 @@
+import { Context } from '@temporalio/activity';
 import { NotYet } from '../../domain/errors.ts';
 import { resources, type Kind, type PlanOf, type RefOf } from '../../domain/resources/index.ts';
 import type { Found } from '../cloud/found.ts';
@@ -5,11 +6,11 @@ import { foreignResource } from './create-effect.ts';
 import { contextOf } from './effect-context.ts';
 import { idOf, type Effect, type EffectInput, type EffectSettings } from './effect-types.ts';
 import { beat } from './heartbeat.ts';
-import { ageMs } from './clock.ts';
+import { surelyNow } from './clock.ts';
 
 /** A request that was under way when this was scheduled has had its time, and what it made would be seen. */
 const mayStillLand = ({ requestTimeoutMs = 0, consistencyWindowMs }: EffectSettings): boolean =>
-  ageMs() < requestTimeoutMs + consistencyWindowMs;
+  surelyNow() < Context.current().info.scheduledTimestampMs + requestTimeoutMs + consistencyWindowMs;
 
 /**
  * Removes what a step made. What is known by its id is ours, however somebody changed it since: it is removed, and what

@@ -13,7 +13,7 @@ import { zoneFileLines } from '../../domain/resources/dns-records.ts';
 import { delegationRecord } from '../../domain/zone/naming.ts';
 import { asActivity } from '../frame/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
-import { temporalNow } from '../frame/clock.ts';
+import { surelyNow } from '../frame/clock.ts';
 
 export interface DelegationCheck {
   /** Domain that shall be delegated, e.g. `zone03.prod.example.com`. */
@@ -70,7 +70,7 @@ export const dnsLooks = ({ dns, pollMs }: Pick<ActivitySettings, 'dns' | 'pollMs
     );
     const [wrong] = (await Promise.all(asked)).filter((one) => one !== undefined);
     if (wrong !== undefined) throw new NotYet(wrong, pollMs);
-    const leftMs = Date.parse(forgottenAt) - temporalNow();
+    const leftMs = Date.parse(forgottenAt) - surelyNow();
     if (leftMs > 0) throw new NotYet(`resolvers may remember the old answer until ${forgottenAt}`, leftMs);
     return { nameServers };
   }),

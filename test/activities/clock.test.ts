@@ -37,3 +37,15 @@ for (const aheadMs of [240_000, -240_000])
       );
     });
   });
+
+test('an attempt that a restarted Temporal begins before its time cuts no wait short', async () => {
+  const attempt = new MockActivityEnvironment({
+    attempt: 2,
+    scheduledTimestampMs: Date.now(),
+    currentAttemptScheduledTimestampMs: Date.now() + 120_000,
+  });
+  await assert.rejects(
+    attempt.run(() => removeAll('vpc', lateVpc(), settings, { ...input, mayAppear: true }, input.plan)),
+    /can no longer appear/,
+  );
+});
