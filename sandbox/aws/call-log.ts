@@ -9,6 +9,8 @@ export interface LoggedCall {
   readonly at: string;
   readonly service: string;
   readonly action: string;
+  /** Of S3: bucket and key. */
+  readonly path?: string;
   readonly ms: number;
   /** 0 where the client got no answer. */
   readonly status: number;

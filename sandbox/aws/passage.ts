@@ -95,6 +95,7 @@ export const logged = (passage: Passage): Omit<LoggedCall, 'sequence'> => ({
   ms: Date.now() - passage.startedAt,
   status: passage.status,
   requestId: passage.id,
+  ...(passage.service === 's3' ? { path: passage.path } : {}),
   ...(passage.code === undefined ? {} : { error: passage.code }),
   ...(passage.identity === undefined ? {} : { identity: passage.identity.arn }),
   ...(passage.fault === undefined ? {} : { fault: passage.fault }),
