@@ -1,4 +1,5 @@
 /** The emulator behind the front: passes calls on, and asks it on the front's own behalf. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Agent, request } from 'undici';
 import { AwsError } from './call.ts';
 import type { Answer, Call } from './call.ts';
@@ -59,7 +60,7 @@ export class Emulator {
       ...params,
     }).toString();
     const headers = { 'content-type': 'application/x-www-form-urlencoded; charset=utf-8' };
-    const answer = await this.#send(service, 'POST', '/', headers, body);
+    const answer = await whenBack(() => this.#send(service, 'POST', '/', headers, body));
     const fields = answer.document?.fields ?? {};
     const result = fields[`${action}Result`];
     return typeof result === 'object' ? (result as XmlObject) : fields;
@@ -108,6 +109,21 @@ export class Emulator {
       reset: true,
     });
     return readAnswer(answer.statusCode, answer.headers, Buffer.from(await answer.body.arrayBuffer()));
+  }
+}
+
+/** So long the emulator may be away before the front gives up what it has begun. */
+const AWAY_MS = 60_000;
+
+/** Nobody else would ask again: an instance whose end is not written down would be on its way out for ever. */
+async function whenBack(send: () => Promise<Answer>): Promise<Answer> {
+  for (const end = Date.now() + AWAY_MS; ; await sleep(200)) {
+    try {
+      return await send();
+    } catch (error) {
+      const { code = '' } = error as NodeJS.ErrnoException;
+      if (!['ECONNREFUSED', 'ECONNRESET', 'EPIPE'].includes(code) || Date.now() > end) throw error;
+    }
   }
 }
 

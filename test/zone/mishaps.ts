@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from '../../sandbox/network/commands.ts';
 import { endProcesses } from '../../sandbox/processes.ts';
+import { readFrontSettings, sandboxHome } from '../../sandbox/state.ts';
 import { bornAt, entering, inside, reboot, type Machine } from '../system/machines.ts';
 import { front, good, sandbox, until } from '../system/person.ts';
 
@@ -33,6 +34,8 @@ export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<un
       process.kill(pid, 'SIGCONT');
     }
   },
+  'the front is dead to all who call it': () => isDead(sandbox().awsEndpoint),
+  'the emulator is dead to the front': () => isDead(readFrontSettings(sandboxHome()).motoUrl),
   'API server, controllers and both etcds die': ({ director }) =>
     kill(director, 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd', 'etcd-discovery'),
   'containerd, agents and HAProxy die': ({ border, worker }) =>
@@ -75,6 +78,24 @@ export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<un
   },
   "the clock of the zone's worker jumps four minutes": ({ border }) => setClock(border, 240_000),
 };
+
+/**
+ * All that others see of a server that has died: connections are reset, answers that were on their way are lost, and nobody
+ * gets in. Its process stays, since what it remembers is the account.
+ */
+async function isDead(url: string): Promise<void> {
+  const { hostname, port } = new URL(url);
+  const table = `ip zonewright-dead-${port}`;
+  const refuse = `ip daddr ${hostname} tcp dport ${port} reject with tcp reset`;
+  await run('nft', [`table ${table} { chain in { type filter hook input priority -10; ${refuse}; }; }`]);
+  try {
+    await run('ss', ['--kill', '--tcp', 'src', `${hostname}:${port}`]);
+    await assert.rejects(fetch(url), ({ cause }: Error) => /ECONN(REFUSED|RESET)/.test(String(cause)));
+    await sleep(LASTS_MS);
+  } finally {
+    await run('nft', [`delete table ${table}`]);
+  }
+}
 
 /** Until the machine boots again: the kernel has one clock for all machines, so it is set wrong inside the process. */
 function setClock(border: Machine, aheadMs: number): Promise<unknown> {
