@@ -1,5 +1,5 @@
 import { canonicalJson, sha256Hex } from '../hash.ts';
-import { resources } from '../resources/index.ts';
+import { resources, type Kind } from '../resources/index.ts';
 import { roleStep } from './access-steps.ts';
 import { goesAlong } from './goes-along.ts';
 import { httpsFolder } from './https.ts';
@@ -10,9 +10,12 @@ export interface DestroyStep extends ManifestEntry {
   readonly summary: string;
 }
 
+/** EC2 takes a minute to end one of these, or all of them, and ends them whatever still names them. */
+export const SLOW_TO_END: readonly Kind[] = ['instance', 'nat-gateway'];
+
 /**
- * What destroying a zone takes, from its manifest alone: layers, each to be unmade before the next. A thing goes once
- * everything that needed it is gone; what is shared with other zones stays.
+ * What destroying a zone takes, from its manifest alone: layers, each to be unmade before the next. Machines and NAT gateways go
+ * first, any other thing once everything that needed it is gone; what is shared with other zones stays.
  */
 export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
   const shared = new Set(manifest.shared);
@@ -21,8 +24,9 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
   while (rest.length > 0) {
     const needed = new Set(rest.flatMap((entry) => neededBy(entry, rest, manifest)));
     const unneeded = rest.filter(({ step }) => !needed.has(step));
+    const slow = rest.filter(({ kind }) => SLOW_TO_END.includes(kind));
     // What takes no time keeps nothing waiting.
-    const free = unneeded.some(goesAlong) ? unneeded.filter(goesAlong) : withAllMachines(unneeded, rest);
+    const free = [slow, unneeded.filter(goesAlong)].find((some) => some.length > 0) ?? unneeded;
     // Needs that go round cannot come from a plan; the order of making is right then, too.
     const layer = free.length > 0 ? free : rest.slice(-1);
     layers.push(layer.map(withSummary));
@@ -35,13 +39,6 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
 /** The next parts to unmake, all of which can go at the same time; none when only such are left as have gone along. */
 export const nextToGo = (manifest: ZoneManifest): DestroyStep[] =>
   planDestroy(manifest).find((layer) => !layer.some(goesAlong)) ?? [];
-
-/** EC2 takes a minute to end a machine, or all of them: those that may go wait until the others may, too. */
-function withAllMachines(free: ManifestEntry[], rest: readonly ManifestEntry[]): ManifestEntry[] {
-  const others = free.filter(({ kind }) => kind !== 'instance');
-  const machines = rest.filter(({ kind }) => kind === 'instance');
-  return others.length > 0 && free.length - others.length < machines.length ? others : free;
-}
 
 /** Steps that must outlive this one. Of a step that no plan knows, all that were there when it was made. */
 const neededBy = (

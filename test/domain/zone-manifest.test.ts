@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
 import { dependenciesOf, layersOf } from '../../domain/plan.ts';
-import { nextToGo, planDestroy } from '../../domain/zone/destroy.ts';
+import { nextToGo, planDestroy, SLOW_TO_END } from '../../domain/zone/destroy.ts';
 import {
   aboutZone,
   machineNames,
@@ -104,7 +104,7 @@ for (let seed = 1; seed <= 15; seed++) {
     const manifest = manifestOf(seed, randomNumbers(seed)(plan.steps.length + 1));
     const left = new Set(manifest.made.map(({ step }) => step));
     for (const layer of planDestroy(manifest)) {
-      for (const { step } of layer) {
+      for (const { step } of layer.filter(({ kind }) => !SLOW_TO_END.includes(kind))) {
         const user = [...left].find((other) => needs.get(other)?.includes(step));
         assert.equal(user, undefined, `${step} goes before ${user}`);
       }
@@ -182,10 +182,11 @@ test('operations change active zones only', () => {
   });
 });
 
-test('planDestroy() ends all machines at the same time', () => {
+test('planDestroy() ends all machines and NAT gateways first, at the same time', () => {
   const { manifest = assert.fail() } = activeZone();
-  const layers = planDestroy(manifest).filter((layer) => layer.some(({ kind }) => kind === 'instance'));
-  assert.equal(layers.length, 1);
+  const [first = [], ...later] = planDestroy(manifest).map((layer) => layer.map(({ kind }) => kind));
+  assert.deepEqual(new Set(first), new Set(['instance', 'nat-gateway']));
+  assert.equal(later.flat().filter((kind) => first.includes(kind)).length, 0);
 });
 
 test('routes and what is inside a zone go along, and are forgotten once it is destroyed', () => {
