@@ -32,6 +32,9 @@ export const isNotFound = (error: unknown): boolean => means(error, 'gone');
 /** True when AWS says that such a thing exists: a repeated create, or somebody else's. */
 export const isAlreadyThere = (error: unknown): boolean => means(error, 'there');
 
+/** True when AWS turned a request away for now, since something that it needs is not ready or not seen yet. */
+export const isTooEarly = (error: unknown): boolean => means(error, 'wait');
+
 /** True when AWS turned a request away since there are too many of its kind. */
 export const isThrottled = (error: unknown): boolean => means(error, 'slower');
 

@@ -7,16 +7,18 @@ import {
   type Filter,
   type Instance,
 } from '@aws-sdk/client-ec2';
+import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { withRemedy } from '../../domain/reasons/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { everything } from '../../domain/pages.ts';
-import { orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
+import { isTooEarly, orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { attachVolume, volumesOf } from '../cloud/volumes.ts';
 import { textOf } from '../cloud/stored-plan.ts';
 import { given, tagAtCreation } from '../cloud/tags.ts';
 import { byTags } from '../frame/by-tags.ts';
+import { ageMs } from '../frame/clock.ts';
 import type { Effect, EffectContext } from '../frame/effect-types.ts';
 
 type Plan = PlanOf<'instance'>;
@@ -48,8 +50,8 @@ export function instanceEffect({ ec2, s3 }: Pick<Clients, 'ec2' | 's3'>): Effect
       const userData = await textOf(s3, plan.userData, context.signal);
       const BlockDeviceMappings = await volumesOf(ec2, plan, context.signal);
       const request = { ...runRequest(plan, userData, context), BlockDeviceMappings };
-      const command = new RunInstancesCommand(request);
-      const { Instances = [] } = await ec2.send(command, { abortSignal: context.signal });
+      const run = () => ec2.send(new RunInstancesCommand(request), { abortSignal: context.signal });
+      const { Instances = [] } = await onceSeen(run);
       return refOf(given(Instances[0], 'Instances'));
     },
 
@@ -82,6 +84,22 @@ export function instanceEffect({ ec2, s3 }: Pick<Clients, 'ec2' | 's3'>): Effect
       throw new ZonewrightError('MachineFailed', withRemedy(said, Code), { details });
     },
   };
+}
+
+/** So long EC2 usually takes to see a new instance profile. */
+const UNSEEN_MS = 20_000;
+const PAUSE_MS = 2_000;
+
+/** A launch that came too early has made nothing, so only it is sent again: another attempt would first look for what it made. */
+async function onceSeen<T>(run: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await run();
+    } catch (error) {
+      if (!isTooEarly(error) || ageMs() > UNSEEN_MS) throw error;
+    }
+    await Context.current().sleep(PAUSE_MS);
+  }
 }
 
 const isLeaving = ({ State }: Instance): boolean => State?.Name === 'shutting-down';

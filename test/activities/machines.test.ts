@@ -145,6 +145,20 @@ suite('effects of machines', () => {
     assert.deepEqual(await profile.describe(input), []);
   });
 
+  test('a launch that comes too early is sent again by itself, while it is young', async (t) => {
+    const instance = effectRunner('instance', instanceEffect(cloud.clients));
+    const input = { owner: someOwner('early'), plan };
+    const message = 'Invalid IAM Instance Profile name';
+    t.after(() => cloud.front.clearFaults());
+    await cloud.front.fault({
+      match: { service: 'ec2', action: 'RunInstances', times: 2 },
+      effect: { kind: 'error', code: 'InvalidParameterValue', message },
+    });
+    await assert.rejects(instance.create(input, { age: 60_000 }), { type: 'NotYet' });
+    assert.match((await instance.create(input)).id, /^i-/);
+    await deleteUntilGone(instance.delete, input);
+  });
+
   test('an instance has the tenancy of its plan', async () => {
     const instance = effectRunner('instance', instanceEffect(cloud.clients));
     const input = { owner: someOwner('dedicated'), plan: { ...plan, tenancy: 'dedicated' as const } };
