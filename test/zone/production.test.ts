@@ -14,11 +14,12 @@ import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import type { ZoneHealth } from '../../clients/overview/health.ts';
 import type { Explanation } from '../../domain/explain.ts';
+import { RELEASE } from '../../domain/release.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import type { Watched } from '../../domain/zone/watch.ts';
 import { isGate } from '../operations/harness/kills.ts';
 import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
-import { good, inventory, json, run, until } from '../system/person.ts';
+import { front, good, inventory, json, run, until } from '../system/person.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 const ZONE = 'zone06';
@@ -81,6 +82,13 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
         listed,
       );
     }
+  });
+
+  test('all that can bear tags says which version has made it', async () => {
+    const parts = (await front().inventory()).filter(({ tags }) => tags['zonewright:zone'] === ZONE);
+    assert.ok(new Set(parts.map(({ kind }) => kind)).size > 10);
+    const others = parts.filter(({ tags }) => tags['zonewright:version'] !== RELEASE);
+    assert.deepEqual(others, []);
   });
 
   /** Which member of an etcd a director is, as its own says. */
@@ -190,6 +198,9 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     const context = loadContext('sandbox');
     const lost = new DeleteObjectCommand({ Bucket: context.store.bucket, Key: manifestKey(ZONE) });
     await withAws(context, (aws) => aws.s3.send(lost));
+    const all = await inventory();
+    assert.match((await good('zone', 'wipe', ZONE, '--plan')).stdout, new RegExp(named('border-1').id));
+    assert.deepEqual(await inventory(), all);
     await good('zone', 'wipe', ZONE, '--yes');
     const left = (await inventory()).filter((one) => !there.includes(one) && !STAYS.test(one));
     assert.deepEqual(left, []);
