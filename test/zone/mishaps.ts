@@ -76,7 +76,13 @@ export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<un
     const areNew = async () => (await Promise.all(all.map(bornAt))).every((at, n) => at !== born[n]);
     await until('all to have booted', 300, areNew, 2_000);
   },
-  "the clock of the zone's worker jumps four minutes": ({ border }) => setClock(border, 240_000),
+  "the clock of the zone's worker jumps four minutes": ({ border }) =>
+    setClock(border, 'zone-worker', 240_000),
+  'the clocks of a worker and a border are eight minutes apart': ({ border, worker }) =>
+    Promise.all([
+      ...['presence', 'credentials'].map((agent) => setClock(worker, agent, -240_000)),
+      ...['border-agent', 'zone-worker'].map((agent) => setClock(border, agent, 240_000)),
+    ]),
 };
 
 /**
@@ -98,17 +104,17 @@ async function isDead(url: string): Promise<void> {
 }
 
 /** Until the machine boots again: the kernel has one clock for all machines, so it is set wrong inside the process. */
-function setClock(border: Machine, aheadMs: number): Promise<unknown> {
+function setClock(machine: Machine, agent: string, aheadMs: number): Promise<unknown> {
   const clock = `const { now } = Date;
     globalThis.Date = new Proxy(Date, {
       construct: (Real, given) => new Real(...(given.length > 0 ? given : [Real.now()])),
     });
     Date.now = () => now() + ${aheadMs};`;
-  const unit = 'zonewright-zone-worker.service';
-  const script = `echo "$0" >/run/clock.cjs; chmod a+r /run/clock.cjs; mkdir -p /run/systemd/system/${unit}.d
-    printf '[Service]\\nEnvironment=NODE_OPTIONS=--require=/run/clock.cjs\\n' >/run/systemd/system/${unit}.d/clock.conf
+  const [unit, file] = [`zonewright-${agent}.service`, `/run/clock-${agent}.cjs`];
+  const script = `echo "$0" >${file}; chmod a+r ${file}; mkdir -p /run/systemd/system/${unit}.d
+    printf '[Service]\\nEnvironment=NODE_OPTIONS=--require=${file}\\n' >/run/systemd/system/${unit}.d/clock.conf
     systemctl daemon-reload; systemctl restart ${unit}`;
-  return inside(border, 'sh', '-ec', script, clock);
+  return inside(machine, 'sh', '-ec', script, clock);
 }
 
 /** The operation of a type that is at work, once its history has so many events. */
