@@ -7,6 +7,8 @@ interface Call {
   readonly action: string;
   readonly status: number;
   readonly identity?: string;
+  /** Of S3: bucket and key. */
+  readonly path?: string;
 }
 
 /** Calls after the one with this sequence number. */

@@ -91,6 +91,8 @@ async function step(
     const of = { unit: 'calls', group: type } as const;
     figures.add('calls of workers and command line, outside S3', others, { ...of, target: 250 });
     figures.add('the same to S3, a part', s3 / parts, { ...of, target: 2 });
+    const ofManifest = calls.filter(({ path }) => path?.endsWith('/manifest.json'));
+    figures.add('of them for the manifest, in all', ofManifest.length, { ...of, target: 2 * parts });
   }
   figures.add('calls to AWS', calls.length, { unit: 'calls', group: type });
   for (const [kind, count] of countCalls(calls))

@@ -67,6 +67,11 @@ async function lifeOfZone(state: SandboxState, figures: Measurements): Promise<v
   await command('an update with nothing to do', ['zone', 'update', file], 1.5);
   const joined = await operation('NodeJoin', 'node', 'join', ZONE);
   seconds('NodeJoin', 'beyond boots and AWS', beyond(joined, WAITS), 3);
+  const firstPods = stage(joined, ({ type }) => type === 'pod.answers') ?? 0;
+  figures.add('of that, until its first pods answer and find names', firstPods, {
+    unit: 's',
+    group: 'NodeJoin',
+  });
   const removed = await operation('NodeRemove', 'node', 'remove', ZONE, 'worker-3');
   seconds('NodeRemove', 'whole operation, of an idle worker', removed.seconds, 3);
   await command('PromoteZone', ['zone', 'promote', ZONE]);
