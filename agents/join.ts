@@ -2,22 +2,25 @@
 import { readFileSync } from 'node:fs';
 import { joinZone } from './join/join.ts';
 import { JoinReport } from './join/report.ts';
+import { ensureConfiguration } from './join/user-data.ts';
 import { MachineFiles } from './host/files.ts';
-import { readNodeFacts } from './host/metadata.ts';
+import { readNodeFacts, readUserData } from './host/metadata.ts';
 import { openOwnStore } from './host/relayed-store.ts';
 import { systemd } from './host/systemd.ts';
 
 const report = new JoinReport(readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim());
+const files = new MachineFiles('/');
 try {
-  await joinZone({
-    files: new MachineFiles('/'),
-    systemd,
-    report,
-    readFacts: readNodeFacts,
-    openStore: openOwnStore,
-    pollMs: 1000,
-    healthMs: 300_000,
-  });
+  if (await ensureConfiguration(files, readUserData))
+    await joinZone({
+      files,
+      systemd,
+      report,
+      readFacts: readNodeFacts,
+      openStore: openOwnStore,
+      pollMs: 1000,
+      healthMs: 300_000,
+    });
 } catch (error) {
   await report.detail(`failed: ${(error as Error).message}`);
   console.error(error);

@@ -1,4 +1,5 @@
 /** What an image has of the table of agents beside their programs: units, and the system users that they run as. */
+import { MACHINE_CONFIG_PATH } from '../domain/machine-config.ts';
 import { type Agent, type Agents, unitName } from '../domain/machines/agent.ts';
 
 const NETWORK = 'network-online.target';
@@ -7,15 +8,21 @@ const NETWORK = 'network-online.target';
 export const agentUnits = (agents: Agents): Readonly<Record<string, string>> =>
   Object.fromEntries(Object.entries(agents).map(([name, agent]) => [unitName(name, agent), unitText(agent)]));
 
-function unitText({ program, user, unit }: Agent): string {
+/** Ours read the machine's configuration, and an image may boot where there is none. The join asks for it where cloud-init has run. */
+function conditionsOf({ program, on }: Agent): readonly string[] {
+  if (on === 'every boot') return [`|${MACHINE_CONFIG_PATH}`, '|/var/lib/cloud/instance'];
+  return program === undefined ? [] : [MACHINE_CONFIG_PATH];
+}
+
+function unitText(agent: Agent): string {
+  const { user, unit } = agent;
   const { description, after = [], wants = [], type, service } = unit;
   const lines = [
     '[Unit]',
     `Description=${description}`,
     `After=${[NETWORK, ...after].join(' ')}`,
     `Wants=${[NETWORK, ...wants].join(' ')}`,
-    // Ours read it; an image may boot where there is none.
-    ...(program === undefined ? [] : ['ConditionPathExists=/etc/zonewright/machine.json']),
+    ...conditionsOf(agent).map((path) => `ConditionPathExists=${path}`),
     'StartLimitIntervalSec=0',
     '',
     '[Service]',

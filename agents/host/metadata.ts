@@ -27,10 +27,24 @@ export async function readNodeFacts({
   return { ...OUTSIDE, instanceId: host.id, privateIp: host.address, region, vpcCidrs: host.vpcCidrs };
 }
 
-async function askMetadata(): Promise<NodeFacts> {
+/** Undefined where the instance was launched without. @throws {Error} when the service does not answer as EC2's does */
+export async function readUserData(): Promise<string | undefined> {
+  const token = await newToken();
+  return ask('GET', '/latest/user-data', token).catch((error: unknown) => {
+    if ((error as Error).cause === 404) return undefined;
+    throw error;
+  });
+}
+
+/** As the header that carries it. */
+async function newToken(): Promise<Record<string, string>> {
   const token = await ask('PUT', '/latest/api/token', { 'x-aws-ec2-metadata-token-ttl-seconds': '300' });
-  const get = (path: string) =>
-    ask('GET', `/latest/meta-data/${path}`, { 'x-aws-ec2-metadata-token': token });
+  return { 'x-aws-ec2-metadata-token': token.trim() };
+}
+
+async function askMetadata(): Promise<NodeFacts> {
+  const token = await newToken();
+  const get = async (path: string) => (await ask('GET', `/latest/meta-data/${path}`, token)).trim();
   const [instanceId, instanceType, privateIp, availabilityZone, region, blocks] = await Promise.all([
     get('instance-id'),
     get('instance-type'),
@@ -48,6 +62,7 @@ async function ask(method: string, path: string, headers: Record<string, string>
   // The service may end a connection that a slow machine is about to use once more.
   const asked = { ...headers, connection: 'close' };
   const response = await fetch(url, { method, headers: asked, signal: AbortSignal.timeout(TIMEOUT_MS) });
-  if (!response.ok) throw new Error(`Cannot read instance metadata "${path}": status ${response.status}`);
-  return (await response.text()).trim();
+  const { ok, status } = response;
+  if (!ok) throw new Error(`Cannot read instance metadata "${path}": status ${status}`, { cause: status });
+  return response.text();
 }

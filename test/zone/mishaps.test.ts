@@ -5,9 +5,9 @@ import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { drawPoints } from '../operations/harness/kills.ts';
-import { machinesOf } from '../system/machines.ts';
+import { inside, machinesOf } from '../system/machines.ts';
 import { good, until } from '../system/person.ts';
-import { MISHAPS, reached, type Machines } from './mishaps.ts';
+import { bootWithoutMetadata, MISHAPS, reached, type Machines } from './mishaps.ts';
 import { OwnZone } from './own-zone.ts';
 
 suite('in the middle of an operation', { timeout: 4_800_000 }, () => {
@@ -54,6 +54,13 @@ suite('in the middle of an operation', { timeout: 4_800_000 }, () => {
         assert.equal((await machinesOf(zone.name)).size, running);
         await zone.heals();
       });
+
+  test('a machine for which cloud-init has given up joins all the same', async () => {
+    await bootWithoutMetadata(machines.worker);
+    const isActive = () => inside(machines.worker, 'systemctl', 'is-active', 'zonewright-presence');
+    assert.equal(await until('its agents to run', 300, isActive, 1_000), 'active\n');
+    await zone.heals();
+  });
 
   test('after all that nothing is there twice, or missing', async () => {
     assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);

@@ -2,6 +2,7 @@
 import type { Client } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { MACHINE_CONFIG_PATH } from '../../domain/machine-config.ts';
 import { run } from '../../sandbox/network/commands.ts';
 import { endProcesses } from '../../sandbox/processes.ts';
 import { readFrontSettings, sandboxHome } from '../../sandbox/state.ts';
@@ -14,6 +15,7 @@ export type Machines = Readonly<Record<'border' | 'director' | 'worker', Machine
 const LASTS_MS = 15_000;
 
 const processes = (...names: string[]) => sandbox().processes.filter(({ name }) => names.includes(name));
+const emulator = () => readFrontSettings(sandboxHome()).motoUrl;
 export const send = (signal: string, machine: Machine, ...units: string[]) =>
   inside(machine, 'systemctl', 'kill', `--signal=${signal}`, '--kill-whom=main', ...units);
 const kill = (machine: Machine, ...units: string[]) => send('KILL', machine, ...units);
@@ -35,7 +37,7 @@ export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<un
     }
   },
   'the front is dead to all who call it': () => isDead(sandbox().awsEndpoint),
-  'the emulator is dead to the front': () => isDead(readFrontSettings(sandboxHome()).motoUrl),
+  'the emulator is dead to the front': () => isDead(emulator()),
   'API server, controllers and both etcds die': ({ director }) =>
     kill(director, 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd', 'etcd-discovery'),
   'containerd, agents and HAProxy die': ({ border, worker }) =>
@@ -89,7 +91,7 @@ export const MISHAPS: Readonly<Record<string, (machines: Machines) => Promise<un
  * All that others see of a server that has died: connections are reset, answers that were on their way are lost, and nobody
  * gets in. Its process stays, since what it remembers is the account.
  */
-async function isDead(url: string): Promise<void> {
+async function isDead(url: string, meanwhile: () => Promise<unknown> = () => sleep(LASTS_MS)): Promise<void> {
   const { hostname, port } = new URL(url);
   const table = `ip zonewright-dead-${port}`;
   const refuse = `ip daddr ${hostname} tcp dport ${port} reject with tcp reset`;
@@ -97,10 +99,21 @@ async function isDead(url: string): Promise<void> {
   try {
     await run('ss', ['--kill', '--tcp', 'src', `${hostname}:${port}`]);
     await assert.rejects(fetch(url), ({ cause }: Error) => /ECONN(REFUSED|RESET)/.test(String(cause)));
-    await sleep(LASTS_MS);
+    await meanwhile();
   } finally {
     await run('nft', [`delete table ${table}`]);
   }
+}
+
+/** A boot that is the first to cloud-init, during which the metadata service fails: it asks the emulator. */
+export async function bootWithoutMetadata(machine: Machine): Promise<void> {
+  await inside(machine, 'sh', '-c', `cloud-init clean && rm ${MACHINE_CONFIG_PATH}`);
+  const hasGivenUp = async () =>
+    (await inside(machine, 'readlink', '/var/lib/cloud/instance')).includes('datasource-none');
+  await isDead(emulator(), async () => {
+    await inside(machine, 'systemd-run', '--on-active=1', 'systemctl', 'reboot');
+    await until('cloud-init to give up', 300, hasGivenUp, 1_000);
+  });
 }
 
 /** Until the machine boots again: the kernel has one clock for all machines, so it is set wrong inside the process. */

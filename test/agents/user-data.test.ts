@@ -1,0 +1,49 @@
+/** What a machine does for which cloud-init has written nothing. On a machine that boots: `test/zone/mishaps.test.ts`. */
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import { readUserData } from '../../agents/host/metadata.ts';
+import { ensureConfiguration } from '../../agents/join/user-data.ts';
+import { MACHINE_CONFIG_PATH, parseMachineConfig } from '../../domain/machine-config.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { onceAfterCloudInit, renderCloudConfig } from '../../machine/user-data.ts';
+import { openMetadata } from '../machine/stand-ins.ts';
+import { machineConfig, makeRoot } from './machine-fixture.ts';
+
+const worker = machineConfig('worker');
+
+function filesOf(t: TestContext, { isConfigured = false } = {}) {
+  const { files, remove } = makeRoot(worker);
+  t.after(remove);
+  if (!isConfigured) files.remove(MACHINE_CONFIG_PATH);
+  return files;
+}
+
+test('it takes its configuration from its user data, also where a power cut has left an empty file', async (t) => {
+  const files = filesOf(t);
+  for (const _ of ['none', 'empty']) {
+    assert.equal(await ensureConfiguration(files, async () => nodeUserData(worker)), true);
+    assert.equal(parseMachineConfig(files.read(MACHINE_CONFIG_PATH) ?? '').role, 'worker');
+    files.write({ path: MACHINE_CONFIG_PATH, text: '' });
+  }
+});
+
+test('one that has its configuration asks nobody', async (t) => {
+  const files = filesOf(t, { isConfigured: true });
+  assert.equal(await ensureConfiguration(files, () => assert.fail('asked')), true);
+});
+
+test('that of a boot test, or with a script, or without user data, is of no zone', async (t) => {
+  const files = filesOf(t);
+  const metadata = await openMetadata();
+  t.after(() => metadata[Symbol.asyncDispose]());
+  process.env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] = metadata.url;
+  const bootTest = renderCloudConfig('a boot test', onceAfterCloudInit('boot-test', 'pass', {}));
+  for (const read of [async () => bootTest, async () => '#!/bin/sh\n: [', readUserData])
+    assert.equal(await ensureConfiguration(files, read), false);
+  assert.equal(files.read(MACHINE_CONFIG_PATH), undefined);
+});
+
+test('a metadata service that does not answer is not taken for one without user data', async (t) => {
+  process.env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] = 'http://127.0.0.1:9';
+  await assert.rejects(ensureConfiguration(filesOf(t), readUserData), /fetch failed/);
+});
