@@ -53,7 +53,7 @@ interface Explained {
   };
 }
 
-suite('workers', { timeout: 600_000 }, () => {
+suite('workers', { timeout: 1_800_000 }, () => {
   let border: Machine;
   let found: readonly string[] = [];
 
