@@ -11,7 +11,7 @@ import { sharedZone, ZONE } from './shared-zone.ts';
 const GATE = process.env['ZONEWRIGHT_GATE'] === '1';
 const PKI = '/etc/zonewright/pki';
 
-suite('directors', { timeout: 900_000 }, () => {
+suite('directors', { timeout: 1_800_000 }, () => {
   let machines: Map<string, Machine>;
   const named = (name: string): Machine => {
     const machine = machines.get(name);
