@@ -2,6 +2,7 @@ import type { V1PersistentVolume, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { cut } from '../../domain/cut.ts';
 import { NotYet } from '../../domain/errors.ts';
+import { RECREATABLE_ANNOTATION } from '../../domain/zone/cluster-made.ts';
 import { recreatableVolumes } from '../cloud/persistent-volumes.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes.ts';
 import { orNoObject } from '../cloud/kubernetes-errors.ts';
@@ -47,6 +48,11 @@ const isReleased = ({ metadata, spec }: V1PersistentVolume): boolean =>
 async function releaseVolumes(cluster: Cluster): Promise<string[]> {
   const { core } = cluster;
   const volumes = (await recreatableVolumes(core)).filter(isReleased);
+  // A volume outlives its claim until it is detached and deleted; what only the claim says of it would be forgotten by then.
+  const body = { metadata: { annotations: { [RECREATABLE_ANNOTATION]: 'true' } } };
+  for (const { metadata: { name = '', annotations = {} } = {} } of volumes)
+    if (annotations[RECREATABLE_ANNOTATION] !== 'true')
+      await orNoObject(core.patchPersistentVolume({ name, body }));
   const claims = volumes.flatMap(({ spec }) => spec?.claimRef ?? []);
   const namespaces = Map.groupBy(claims, ({ namespace = '' }) => namespace);
   for (const [namespace, claimed] of namespaces) {

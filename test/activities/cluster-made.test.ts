@@ -55,10 +55,10 @@ suite('what a cluster has made in the account', () => {
 
   test('a volume may be lost once it or its claim says so', async () => {
     await addVolume('data', 'Delete', BY);
-    await addVolume('cache', 'Delete', { ...BY, [RECREATABLE_ANNOTATION]: 'true' });
-    await addVolume('ledger', 'Retain', BY);
-    for (const name of ['claim-data', 'claim-cache']) await addClaim(name);
-    await addClaim('claim-ledger', { [RECREATABLE_ANNOTATION]: 'true' });
+    await addVolume('cache', 'Delete', BY);
+    await addVolume('ledger', 'Retain', { ...BY, [RECREATABLE_ANNOTATION]: 'true' });
+    for (const name of ['claim-data', 'claim-ledger']) await addClaim(name);
+    await addClaim('claim-cache', { [RECREATABLE_ANNOTATION]: 'true' });
     assert.deepEqual(await look(), { volumes: 3, loadBalancers: 0, kept: 'data of default/claim-data' });
   });
 
@@ -97,13 +97,14 @@ suite('what a cluster has made in the account', () => {
     );
     await assert.rejects(addClaim('claim-of-another-pod'), { code: 403 });
 
-    for (const name of ['claim-cache']) {
-      await core.patchNamespacedPersistentVolumeClaim({ name, namespace, body: unprotect });
-      await core.deletePersistentVolume({ name: name.replace('claim-', '') });
-      await core
-        .patchPersistentVolume({ name: name.replace('claim-', ''), body: unprotect })
-        .catch(() => undefined);
-    }
+    await core.patchNamespacedPersistentVolumeClaim({ name: 'claim-cache', namespace, body: unprotect });
+    await assert.rejects(
+      release(),
+      { message: /volume cache \(vol-cache\)$/ },
+      'also once its claim is gone',
+    );
+    await core.deletePersistentVolume({ name: 'cache' });
+    await core.patchPersistentVolume({ name: 'cache', body: unprotect }).catch(() => undefined);
     await assert.rejects(release(), { message: /has deleted the load balancer of default\/shop$/ });
     await core.patchNamespacedService({ name: 'shop', namespace, body: unprotect });
     await release();
