@@ -1,8 +1,10 @@
+import type { V1Node, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
+import { cut } from '../../domain/cut.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { moment } from '../../domain/moment.ts';
 import { blockedKey, blockedText, type Blocked } from '../../domain/zone/drain.ts';
-import { cameLater, mustGo } from '../../domain/zone/pods.ts';
+import { cameLater, hasEnded, mustGo } from '../../domain/zone/pods.ts';
 import { connectKubernetes } from '../cloud/kubernetes.ts';
 import { readNodeOf, uidOf, unreadiness, type NodePlan } from '../cloud/nodes.ts';
 import { podsOn, podView } from '../cloud/pods.ts';
@@ -38,6 +40,19 @@ const DELAY_MS = 1_000;
 const NEWS_MS = 20_000;
 const isDue = (): boolean => ageMs() >= NEWS_MS;
 
+/**
+ * A kubelet says so some seconds after the pod is gone. Where its machine ends before that, Kubernetes waits six minutes until it
+ * gives the volume to another.
+ *
+ * @param staying pods that go with the machine: which volumes are theirs is not told
+ */
+function mustHaveUnmounted({ metadata, status }: V1Node, staying: readonly V1Pod[]): void {
+  const volumes = staying.filter((pod) => !hasEnded(podView(pod))).flatMap(({ spec }) => spec?.volumes ?? []);
+  const used = status?.volumesInUse ?? [];
+  if (used.length === 0 || volumes.some((one) => one.persistentVolumeClaim ?? one.ephemeral)) return;
+  throw new NotYet(`waiting for node "${metadata?.name}" to unmount ${cut(used.join(', '), 500)}`, DELAY_MS);
+}
+
 export const nodeActs = (access: ServicesAccess) => ({
   /**
    * Moves what must go from a node: each pod as far as its budgets, its routers and its own time to end allow. Waits as
@@ -48,11 +63,16 @@ export const nodeActs = (access: ServicesAccess) => ({
     const node = await readNodeOf(access.kubernetes, drain, signal);
     if (!node || uidOf(node) !== drain.uid) return { state: 'gone', ready: false, blocked: [] };
     const ready = unreadiness(node) === undefined;
-    const pods = (await podsOn(connectKubernetes(access.kubernetes, signal), drain.node)).filter((pod) => {
+    const all = await podsOn(connectKubernetes(access.kubernetes, signal), drain.node);
+    const pods = all.filter((pod) => {
       const view = podView(pod);
       return mustGo(view) && !cameLater(view, drain.cordonedAt);
     });
-    if (pods.length === 0) return { state: 'empty', ready, blocked: [] };
+    if (pods.length === 0) {
+      // Without `known` the time of the drain is over.
+      if (ready && drain.known !== undefined) mustHaveUnmounted(node, all);
+      return { state: 'empty', ready, blocked: [] };
+    }
     const left = await moveOn(access, pods, drain, signal);
     const blocked = left.flatMap((one) => one.blocked ?? []);
     const until = left

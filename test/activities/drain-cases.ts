@@ -11,6 +11,7 @@ export interface PodWish {
   readonly finalizers?: readonly string[];
   readonly annotations?: Readonly<Record<string, string>>;
   readonly emptyDir?: true;
+  readonly claim?: string;
   /** Asked to end before. */
   readonly ending?: true;
 }

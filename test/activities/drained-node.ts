@@ -41,7 +41,10 @@ export async function addPod({ core }: Cluster, { namespace, node, name }: Place
       terminationGracePeriodSeconds: wish.graceSeconds ?? 0,
       automountServiceAccountToken: false,
       containers: [{ name: 'c', image: 'i' }],
-      volumes: wish.emptyDir ? [{ name: 'data', emptyDir: {} }] : [],
+      volumes: [
+        ...(wish.emptyDir ? [{ name: 'data', emptyDir: {} }] : []),
+        ...(wish.claim ? [{ name: 'claim', persistentVolumeClaim: { claimName: wish.claim } }] : []),
+      ],
     },
   };
   await core.createNamespacedPod({ namespace, body });

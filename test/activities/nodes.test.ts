@@ -213,6 +213,27 @@ suite('draining a node', () => {
     assert.deepEqual(await drain({ ...there, uid: 'of-another' }), gone);
   });
 
+  test('a node is empty once its kubelet has unmounted the volumes of the pods that left', async () => {
+    const there = await layOut(api(), 910, { when: '', pods: {}, then: {} });
+    const reports = (ready: string, volumesInUse: string[]) =>
+      api().core.patchNodeStatus({
+        name: there.node,
+        body: { status: { conditions: [{ type: 'Ready', status: ready }], volumesInUse } },
+      });
+    const waits = () => drain({ ...there, known: { ready: true, blocked: '' } });
+    await reports('True', ['vol-1']);
+    await assert.rejects(waits(), /to unmount vol-1/);
+    assert.equal((await drain(there)).state, 'empty', 'not past the deadline');
+    await reports('Unknown', ['vol-1']);
+    assert.equal((await waits()).state, 'empty', 'nor for a kubelet that says nothing');
+    await reports('True', []);
+    assert.equal((await waits()).state, 'empty');
+    await reports('True', ['vol-1']);
+    const place = { ...there, name: 'log' };
+    await addPod(api(), place, { controller: 'DaemonSet', claim: 'logs' });
+    assert.equal((await waits()).state, 'empty', 'nor for that of a pod which stays');
+  });
+
   suite('an instance of a service', () => {
     const SERVICE = { [SERVICE_LABEL]: 'web' };
     const numbered = (number: number) => ({ ...SERVICE, [NUMBER_LABEL]: String(number) });
