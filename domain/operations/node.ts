@@ -60,7 +60,7 @@ export const nodeOperations = {
     approval: true,
     onFailure: 'roll-back',
     input: leaving.extend({
-      /** The machine that comes; the lowest free slot without it. */
+      /** The machine that comes; a free slot without it. */
       joining: z.string().min(1).optional(),
       pool,
       /** Only while its machine is off: one that has come back meanwhile stays. */

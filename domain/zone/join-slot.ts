@@ -1,7 +1,7 @@
 /** Which slot and which pool a machine takes that joins. */
 import { InvalidInput, ZonewrightError } from '../errors.ts';
 import type { MachineRole } from '../pki/facts.ts';
-import { directorSlots, nodePodRanges, slotsOf } from './addresses.ts';
+import { AVAILABILITY_ZONES, directorSlots, nodePodRanges, slotsOf } from './addresses.ts';
 import { machineNamed } from './machine-names.ts';
 import type { ZoneAbout } from './manifest.ts';
 import type { ZoneSpec } from './spec.ts';
@@ -29,6 +29,29 @@ export function slotFor({ zone, spec, machines }: ZoneAbout, role: MachineRole, 
   }
   if (!taken.has(machine)) return named.slot;
   throw new ZonewrightError('Conflict', `Cannot join ${machine} to zone "${zone}": its slot is taken`);
+}
+
+/** Slots of workers that nobody has, the lowest first. */
+export function freeWorkers(spec: ZoneSpec, machines: readonly string[]): string[] {
+  const taken = new Set(machines);
+  return Array.from({ length: workerSlots(spec) }, (_, slot) => `worker-${slot}`).filter(
+    (name) => !taken.has(name),
+  );
+}
+
+const placeOf = (machine: string): number => (machineNamed(machine)?.slot ?? 0) % AVAILABILITY_ZONES;
+
+/**
+ * Which of the free slots the successor of a worker takes. A volume of EBS never leaves its availability zone: where pods may have
+ * such, they could not follow to another.
+ */
+export function successorOf(
+  { resources }: ZoneSpec,
+  old: string,
+  free: readonly string[],
+): string | undefined {
+  const hasVolumes = resources?.some(({ role }) => role === 'ebs-csi') === true;
+  return free.find((name) => hasVolumes && placeOf(name) === placeOf(old)) ?? free[0];
 }
 
 export function poolFor({ spec: { workers } }: ZoneAbout, pool?: number): number {

@@ -2,6 +2,7 @@ import { ZonewrightError } from '../errors.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { PlanOf } from '../resources/index.ts';
 import { directorSlots } from './addresses.ts';
+import { freeWorkers, successorOf } from './join-slot.ts';
 import { planJoin, type JoinPlan } from './join.ts';
 import { machineNamed, ofMachine } from './machine-names.ts';
 import { admissionStep, instanceStep, type UserDataOf } from './machine-steps.ts';
@@ -15,7 +16,7 @@ import { dataVolumeStep } from './slot-steps.ts';
 import { isHost } from '../hosts.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
-  /** Which slot the new one takes; the lowest free one without it, or that of a director which leaves it. */
+  /** Which slot the new one takes; a free one without it, or that of a director which leaves it. */
   readonly joining?: string | undefined;
   /** Place of its pool in the zone's list of workers; needed where several have machines of this type. */
   readonly pool?: number | undefined;
@@ -63,7 +64,9 @@ export function planReplace(
   const then = isFull
     ? { ...manifest, made: manifest.made.filter((part) => !parts.includes(part)) }
     : manifest;
-  const join = planJoin(then, { role, machine: joining, ...like }, userDataOf);
+  const { spec } = about;
+  const next = role === 'worker' ? successorOf(spec, machine, freeWorkers(spec, about.machines)) : undefined;
+  const join = planJoin(then, { role, machine: joining ?? next, ...like }, userDataOf);
   const machines = [...about.machines, join.machine.name];
   const remove = planRemove({ ...about, machines }, parts, { ...request, machine, last: false });
   const hash = sha256Hex(canonicalJson({ replace: [join.hash, remove.hash] }));

@@ -1,5 +1,5 @@
 /** How the workers of a zone come to be what its file says. */
-import { workerSlots } from './join-slot.ts';
+import { freeWorkers, successorOf } from './join-slot.ts';
 import { planJoin } from './join.ts';
 import { machineFolder, ofMachine } from './machine-names.ts';
 import type { UserDataOf } from './machine-steps.ts';
@@ -52,14 +52,16 @@ function surge(
     ...pairUp(next, leaving.slice(0, both), lacking.slice(0, both)),
     ...leaving.slice(both).map((old) => ({ old })),
   ];
-  const free = freeNames(next);
-  const [gone, joined]: [string[], string[]] = [[], []];
+  let free = freeWorkers(next.spec, workersOf(next));
+  const joined: string[] = [];
   return pairs.map(({ old, pool }): UpdateMove => {
-    // Once there are none, the slots of those that are gone by then.
-    const machine = pool === undefined ? undefined : (free.shift() ?? gone.shift());
+    const wanted = old === undefined ? free[0] : successorOf(next.spec, old, free);
+    const machine = pool === undefined ? undefined : wanted;
+    free = free.filter((name) => name !== machine);
     if (machine !== undefined) joined.push(machine);
     const remove = old === undefined ? {} : { remove: removal(next, old, joined) };
-    if (old !== undefined) gone.push(old);
+    // Once there are no others, the slots of those that are gone by then.
+    if (old !== undefined) free.push(old);
     if (pool === undefined) return remove;
     const labels = old !== undefined && bearsLabels(next, old, pool) ? labelsOf(old, next.made) : undefined;
     const then = machine === undefined ? next : without(next, machine);
@@ -88,14 +90,6 @@ const without = (manifest: ZoneManifest, machine: string): ZoneManifest => ({
   ...manifest,
   made: manifest.made.filter(({ step }) => !step.startsWith(machineFolder(machine))),
 });
-
-/** Slots that nobody has, the lowest first. */
-function freeNames(manifest: ZoneManifest): string[] {
-  const taken = new Set(workersOf(manifest));
-  return Array.from({ length: workerSlots(manifest.spec) }, (_, slot) => `worker-${slot}`).filter(
-    (name) => !taken.has(name),
-  );
-}
 
 function removal(manifest: ZoneManifest, machine: string, joining: readonly string[]): RemovePlan {
   const about = aboutZone(manifest);

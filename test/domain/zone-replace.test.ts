@@ -4,6 +4,7 @@ import type { PlanOf } from '../../domain/resources/index.ts';
 import { planLabels } from '../../domain/zone/label.ts';
 import { withMade, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import { planReplace, type ReplaceRequest } from '../../domain/zone/replace.ts';
+import { workerMoves } from '../../domain/zone/update-workers.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 
@@ -36,6 +37,24 @@ test('the new one is of the same pool, and has the labels that people gave to th
   assert.equal(given['example.com/old'], undefined);
   assert.equal(given['zonewright.dev/slot'], '2');
   assert.deepEqual([remove.machine, remove.last], ['worker-1', false]);
+});
+
+test('where pods may have volumes of EBS, successors are in the availability zones of those that go', () => {
+  const { spec, ...two } = zone([{ instanceType: 't3.medium', count: 2 }]);
+  const successors = (resources: typeof spec.resources) => {
+    const workers = spec.workers.map((pool) => ({ ...pool, instanceType: 'm6i.large' }));
+    const moves = workerMoves({ ...two, spec: { ...spec, resources, workers } }, nodeUserData);
+    return [
+      `worker-0 ${plan({ ...two, spec: { ...spec, resources } }, 'worker-0').join.machine.name}`,
+      ...moves.map(({ remove, join }) => `${remove?.machine} ${join?.machine.name}`),
+    ];
+  };
+  assert.deepEqual(successors([{ name: 'ebs', path: 'ebs.yaml', namespace: 'default', role: 'ebs-csi' }]), [
+    'worker-0 worker-3',
+    'worker-0 worker-3',
+    'worker-1 worker-4',
+  ]);
+  assert.deepEqual(successors([]), ['worker-0 worker-2', 'worker-0 worker-2', 'worker-1 worker-3']);
 });
 
 test('where its type does not tell the pool, somebody has to', () => {
