@@ -1,7 +1,7 @@
 /** Volumes that outlive machines: files, which machines see as block devices. */
 import { existsSync, readFileSync } from 'node:fs';
-import { mkdir, rm } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { mkdir, rm, symlink } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from '../network/commands.ts';
 import { MachineError } from './errors.ts';
@@ -50,6 +50,10 @@ const removeVolume = (home: string, id: string): Promise<void> =>
 const deviceName = ({ id, isEphemeral }: MachineVolume, place: number): string =>
   isEphemeral ? `/dev/disk/by-id/nvme-Amazon_EC2_NVMe_Instance_Storage_${id}` : `/dev/nvme${place}n1`;
 
+/** What udev makes of the serial number of a volume; the EBS driver knows it by nothing else. */
+const linkName = (id: string): string =>
+  `/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${id.replace('-', '')}`;
+
 /** Which volumes machines have, whether they run or not. */
 export class Volumes {
   readonly #home: string;
@@ -69,6 +73,7 @@ export class Volumes {
 
   /**
    * Gives a machine a volume, which it finds as `/dev/nvme1n1`, `/dev/nvme2n1` …: at once where it runs, and at each boot.
+   * By its id only until the next boot.
    */
   async attach(instanceId: string, volume: MachineVolume): Promise<void> {
     const init = this.#initOf(instanceId);
@@ -80,6 +85,9 @@ export class Volumes {
         .split(':');
       const path = `/proc/${init}/root${deviceName(volume, attached.length)}`;
       await run('mknod', ['--mode=0600', path, 'b', ...numbers]);
+      const link = `/proc/${init}/root${linkName(volume.id)}`;
+      await mkdir(dirname(link), { recursive: true });
+      await symlink(`../../${basename(path)}`, link);
     }
     this.#attached.set(instanceId, attached);
   }
@@ -91,7 +99,8 @@ export class Volumes {
       throw new MachineError(`Cannot detach volume "${id}": expected the one that its machine got last`);
     const init = this.#initOf(instanceId);
     if (init !== undefined)
-      await rm(`/proc/${init}/root${deviceName(all.at(-1)!, all.length)}`, { force: true });
+      for (const name of [linkName(id), deviceName(all.at(-1)!, all.length)])
+        await rm(`/proc/${init}/root${name}`, { force: true });
     await closeVolume(this.#home, id);
     this.#attached.set(instanceId, all.slice(0, -1));
   }
