@@ -1,7 +1,9 @@
-/** The controllers of `examples/add-ons.yaml`: `charts/` as their projects have them, and `images.tar`, since tests reach no registry. */
-import { cpSync, mkdirSync } from 'node:fs';
+/** The programs of `examples/add-ons.yaml`: `charts/` as their projects have them, and `images.tar`, since tests reach no registry. */
+import { cpSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { goParcel, moduleFolder } from './go-module.ts';
+import { debootstrap, SUITE } from './mmdebstrap.ts';
+import { installLocked, needPython, readLock } from './python.ts';
 import { saveImages } from './save-images.ts';
 import type { Parcel, Tool } from './tool.ts';
 
@@ -14,8 +16,31 @@ const PROGRAMS = {
   'metrics-server': 'sigs.k8s.io/metrics-server/cmd/metrics-server',
   netpol: 'sigs.k8s.io/kube-network-policies/cmd',
   'cloud-controller': 'k8s.io/cloud-provider-aws/cmd/aws-cloud-controller-manager',
-  'ebs-csi': 'github.com/kubernetes-sigs/aws-ebs-csi-driver/cmd',
+  'aws-ebs-csi-driver': 'github.com/kubernetes-sigs/aws-ebs-csi-driver/cmd',
   'csi-provisioner': 'github.com/kubernetes-csi/external-provisioner/v6/cmd/csi-provisioner',
+  'csi-attacher': 'github.com/kubernetes-csi/external-attacher/v4/cmd/csi-attacher',
+  'csi-registrar': 'github.com/kubernetes-csi/node-driver-registrar/cmd/csi-node-driver-registrar',
+  livenessprobe: 'github.com/kubernetes-csi/livenessprobe/cmd/livenessprobe',
+};
+/** What the EBS driver formats and mounts with, and what runs the dashboard. */
+const PACKAGES = ['e2fsprogs', 'mount', 'util-linux', 'python3'];
+/** Of that Debian. */
+const PYTHON = '3.11';
+const DASHBOARD = 'kube-web-view';
+
+const IMAGES = {
+  ...Object.fromEntries(
+    Object.keys(PROGRAMS).map((name) => [
+      `zonewright.dev/${name}:1`,
+      // The chart of netpol names the program among the arguments.
+      { Env: ['PATH=/bin:/sbin'], ...(name === 'netpol' ? {} : { Entrypoint: [name] }) },
+    ]),
+  ),
+  // By the name of its maker's image, so that its manifest is applied as it is.
+  [`hjacobs/${DASHBOARD}:21.2.0`]: {
+    Env: ['PYTHONPATH=/packages'],
+    Entrypoint: ['/usr/bin/python3', '-m', 'kube_web'],
+  },
 };
 const CHARTS = [
   'sigs.k8s.io/metrics-server@v0.9.0/charts/metrics-server',
@@ -29,18 +54,18 @@ const built = (binaries: Record<string, string>) =>
 
 const parcel: Parcel = {
   ...built(PROGRAMS),
+  ingredients: async (kitchen) => [
+    ...(await built(PROGRAMS).ingredients(kitchen)),
+    ...[SUITE, ...PACKAGES, readLock(DASHBOARD), JSON.stringify(IMAGES)],
+  ],
   make: async (folder, kitchen) => {
     const root = join(folder, 'root');
-    mkdirSync(join(root, 'bin'), { recursive: true });
+    await debootstrap('extract', PACKAGES, root, kitchen);
+    await installLocked(DASHBOARD, join(root, 'packages'), await needPython(kitchen), kitchen, PYTHON);
     // One by one: Go would call two of them "cmd".
     for (const [name, path] of Object.entries(PROGRAMS))
       await built({ [name]: path }).make(join(root, 'bin'), kitchen);
-    const images = Object.keys(PROGRAMS).map((name) => [
-      `zonewright.dev/${name}:1`,
-      // Its chart names the program among the arguments.
-      name === 'netpol' ? {} : { Entrypoint: [name] },
-    ]);
-    await saveImages(folder, root, Object.fromEntries(images), kitchen);
+    await saveImages(folder, root, IMAGES, kitchen);
     for (const chart of CHARTS)
       cpSync(join(moduleFolder(), chart), join(folder, 'charts', basename(chart)), { recursive: true });
   },

@@ -38,12 +38,17 @@ export async function needPython(kitchen: Kitchen): Promise<Python> {
   return installed;
 }
 
-/** Installs the lock file's packages into `folder`, which may be moved afterwards. */
+/**
+ * Installs the lock file's packages into `folder`, which may be moved afterwards.
+ *
+ * @param runBy version of the Python that will run them
+ */
 export async function installLocked(
   lock: string,
   folder: string,
   python: Python,
   kitchen: Kitchen,
+  runBy = python.version,
 ): Promise<void> {
   const environment = `${folder}.venv`;
   const message = `installing ${lock} from PyPI`;
@@ -57,6 +62,7 @@ export async function installLocked(
         '--no-input',
         '--no-deps',
         '--require-hashes',
+        `--python-version=${runBy}`,
         '--target',
         folder,
         '-r',
