@@ -1,4 +1,4 @@
-# To be added to a zone's file: network policies, metrics, and load balancers and volumes for pods.
+# To be added to a zone's file: network policies, metrics, load balancers and volumes for pods, and a dashboard.
 # Each chart is the folder of that name in `charts/` of its project, copied beside the zone's file.
 resources:
   - name: policies # https://github.com/kubernetes-sigs/kube-network-policies, v0.8.0
@@ -27,3 +27,6 @@ resources:
       controller:
         k8sTagClusterId: zone03.dev.zonewright.test # the zone's domain: its role opens only what bears that tag
         replicaCount: 1 # at most one on each worker
+  - name: dashboard # copied from beside this file
+    path: resources/dashboard.yaml
+    namespace: dashboard

@@ -1,0 +1,60 @@
+# A view of the cluster for browsers, which changes nothing: https://codeberg.org/hjacobs/kube-web-view
+# How to open it: docs/operations/create-zone.md
+apiVersion: v1
+kind: ServiceAccount
+metadata: { name: dashboard }
+---
+# Kubernetes' own "view" leaves out Secrets.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: { name: dashboard-view }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view }
+subjects: [{ kind: ServiceAccount, name: dashboard, namespace: dashboard }]
+---
+# It also leaves out what is in no namespace.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: { name: dashboard }
+rules: [{ apiGroups: [''], resources: [nodes, persistentvolumes], verbs: [get, list] }]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: { name: dashboard }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: dashboard }
+subjects: [{ kind: ServiceAccount, name: dashboard, namespace: dashboard }]
+---
+# It asks nobody who they are. So no pod may reach it; a forwarded port does not come by the network.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: closed }
+spec: { podSelector: {}, policyTypes: [Ingress] }
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: dashboard }
+spec:
+  selector:
+    matchLabels: { app: dashboard }
+  template:
+    metadata:
+      labels: { app: dashboard }
+    spec:
+      serviceAccountName: dashboard
+      containers:
+        - name: view
+          image: hjacobs/kube-web-view:21.2.0
+          readinessProbe: { httpGet: { path: /health, port: 8080 }, timeoutSeconds: 5 }
+          resources:
+            requests: { cpu: 10m, memory: 100Mi }
+          securityContext:
+            runAsUser: 1000
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+---
+apiVersion: v1
+kind: Service
+metadata: { name: dashboard }
+spec:
+  selector: { app: dashboard }
+  ports: [{ port: 80, targetPort: 8080 }]
