@@ -5,19 +5,18 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { RECREATABLE_ANNOTATION } from '../../domain/zone/cluster-made.ts';
 import { run } from '../../sandbox/network/commands.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
 import { entering, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
 import { front, good, root, until } from '../system/person.ts';
-import { addOnsOf, askDriver } from './add-ons.ts';
+import { addOnsOf, carryImages, DIARY } from './add-ons.ts';
 import { OwnZone } from './own-zone.ts';
 
-suite('a zone with policies, metrics, a cloud controller and EBS', { timeout: 3_600_000 }, () => {
+suite('a zone with the add-ons of the examples', { timeout: 3_600_000 }, () => {
   const zone = new OwnZone(13);
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-add-ons-'));
   let border: Machine;
   let worker: Machine;
+  const workers: string[] = [];
   const ask = (words: string) => kubectl(border, ...words.split(' '));
   const apply = (...items: object[]) =>
     inside(
@@ -34,6 +33,11 @@ suite('a zone with policies, metrics, a cloud controller and EBS', { timeout: 3_
       async () => (await ask(`get ${object} -o jsonpath={${path}}`)) || undefined,
       2_000,
     );
+  // Less than the six minutes after which Kubernetes takes a volume from a node that never gave it back.
+  const inDiary = async (script: string) => {
+    await until('the pod of the volume', 300, () => ask('exec diary-0 -- echo runs'), 2_000);
+    return kubectl(border, 'exec', 'diary-0', '--', 'sh', '-c', script);
+  };
   const madeByCluster = async () =>
     (await front().inventory())
       .filter(({ tags }) => tags[`kubernetes.io/cluster/${zone.domain}`] === 'owned')
@@ -52,23 +56,24 @@ suite('a zone with policies, metrics, a cloud controller and EBS', { timeout: 3_
       { name: 'web', path: join(root, 'examples/resources/team-web.yaml') },
       ...[greeter('closed', 'web'), greeter('friend', 'web'), greeter('open', 'default')],
     ];
-    const images = await obtain('add-ons');
-    const carry = async () => {
-      worker = await zone.machine('worker-0');
-      return run('sh', [
-        '-c',
-        'exec "$@" <"$0"',
-        images,
-        ...entering(worker, 'ctr', '-n', 'k8s.io', 'images', 'import', '-').flat(),
-      ]);
-    };
-    await Promise.all([
-      zone.create({ resources }),
-      until('its worker to have the images', 1_200, carry, 3_000),
-    ]);
+    [worker] = await Promise.all([carryImages(zone, 'worker-0'), zone.create({ resources })]);
+    workers.push(worker.id);
     border = await zone.machine('border-0');
   });
   after(() => rmSync(folder, { recursive: true }));
+
+  test('the dashboard was waited for, and shows nodes and pods, but no Secrets', async () => {
+    assert.equal(await ask('get -n dashboard deploy/dashboard -o jsonpath={.status.readyReplicas}'), '1');
+    // It ends with the border.
+    void ask('port-forward -n dashboard service/dashboard 8099:80').catch(() => '');
+    const curl = 'curl -sS --retry 6 --retry-connrefused localhost:8099/clusters/local';
+    const page = (path: string) => inside(border, ...`${curl}/${path}`.split(' '));
+    assert.match(await page('nodes'), new RegExp(`/nodes/${worker.id}`));
+    assert.ok(
+      (await page('namespaces/web/pods')).includes(await said('pods -n web', '.items[0].metadata.name')),
+    );
+    assert.match(await page('namespaces/kube-system/secrets'), /forbidden/i);
+  });
 
   test('metrics of nodes are served, which were asked of kubelets that proved who they are', async () => {
     assert.match(
@@ -121,43 +126,32 @@ suite('a zone with policies, metrics, a cloud controller and EBS', { timeout: 3_
     assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
   });
 
-  test('a claim gets a volume, which the driver may attach and detach', async () => {
-    const allowedTopologies = [
-      { matchLabelExpressions: [{ key: 'topology.kubernetes.io/zone', values: ['us-east-1a'] }] },
-    ];
-    await apply(
-      {
-        apiVersion: 'storage.k8s.io/v1',
-        kind: 'StorageClass',
-        metadata: { name: 'ebs' },
-        provisioner: 'ebs.csi.aws.com',
-        allowedTopologies,
-      },
-      {
-        apiVersion: 'v1',
-        kind: 'PersistentVolumeClaim',
-        metadata: { name: 'data', annotations: { [RECREATABLE_ANNOTATION]: 'true' } },
-        spec: {
-          storageClassName: 'ebs',
-          accessModes: ['ReadWriteOnce'],
-          resources: { requests: { storage: '1Gi' } },
-        },
-      },
-    );
-    const volume = await said('pv', '.items[0].spec.csi.volumeHandle');
-    await askDriver(worker, folder, 'Publish', volume);
-    const isThere = async () => (await inside(worker, 'ls', '/dev')).includes('nvme1n1');
-    await until('the machine to have it', 10, isThere);
-    await askDriver(worker, folder, 'Unpublish', volume);
-    assert.equal(await isThere(), false);
+  test('a pod writes to a volume of EBS, and the next one reads it', async () => {
+    await apply(...DIARY);
+    assert.match(await inDiary('grep /data /proc/mounts'), /^\/dev\/nvme1n1 \/data ext4 rw/);
+    await inDiary('echo first >/data/page');
+    await ask('delete pod diary-0');
+    assert.equal(await inDiary('cat /data/page'), 'first\n');
   });
 
-  test('both go with the zone, by their controllers', async () => {
+  test('the volume follows its pod to the successor of its worker', async () => {
+    await inDiary('echo second >>/data/page');
+    [worker] = await Promise.all([
+      carryImages(zone, 'worker-3'),
+      good('node', 'replace', zone.name, 'worker-0', '--yes', '--on-failure', 'keep'),
+    ]);
+    workers.push(worker.id);
+    assert.equal(await inDiary('cat /data/page'), 'first\nsecond\n');
+    assert.match(await said('pod diary-0', '.spec.nodeName'), new RegExp(worker.id));
+  });
+
+  test('both go with the zone, by their controllers, while the volume is mounted', async () => {
+    assert.match(await inside(worker, 'cat', '/proc/mounts'), /^\/dev\/nvme1n1 /m);
     assert.deepEqual(await madeByCluster(), ['loadbalancer', 'targetgroup', 'volume']);
     await zone.destroy();
     assert.deepEqual(await madeByCluster(), []);
     const calls = (await front().calls()).filter(
-      ({ identity, service }) => service !== 's3' && identity?.endsWith(worker.id),
+      ({ identity, service }) => service !== 's3' && workers.some((id) => identity?.endsWith(id)),
     );
     const refused = calls.filter(({ status }) => status === 403).map(({ action }) => action);
     // A dry run without the zone's tag, by which the driver would learn limits that it also has a table of.
