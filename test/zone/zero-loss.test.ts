@@ -4,10 +4,11 @@
  * figures and a picture are kept.
  */
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isGate } from '../operations/harness/kills.ts';
-import { inside, kubectl, powerCut, powerOn, type Machine } from '../system/machines.ts';
+import { entering, inside, kubectl, powerCut, powerOn, type Machine } from '../system/machines.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import { good, json, until } from '../system/person.ts';
 import { Recording } from './recording.ts';
@@ -70,7 +71,10 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
 
   /** The roll waits for its instances there; half a minute later the machine is on again. */
   const losesPower: Happens = async (recording) => {
+    const [, [, init]] = entering(named('worker-1'));
     await powerCut(named('worker-1'));
+    // EC2 answers before the power is gone.
+    await until('it to be off', 60, async () => !existsSync(`/proc/${init}`), 20);
     recording.excuse();
     await sleep(30_000);
     await powerOn(named('worker-1'));
