@@ -14,15 +14,17 @@ const run = (program: string) =>
     cwd: '/',
     encoding: 'utf8',
     timeout: 30_000,
-    env: { PATH: process.env['PATH'] },
+    // The join asks for its configuration where it has none: never the metadata service of the computer that tests.
+    env: { PATH: process.env['PATH'], AWS_EC2_METADATA_SERVICE_ENDPOINT: 'http://127.0.0.1:2' },
   });
 
 test('the programs of machines run where there is nothing but Node, up to their configuration', async () => {
   const folder = await bundleAgents({ cache: join(home, 'one') });
-  for (const name of ['join', 'zone-worker']) {
+  const lacks = { join: /ECONNREFUSED 127\.0\.0\.1:2/, 'zone-worker': /machine\.json/ };
+  for (const [name, said] of Object.entries(lacks)) {
     const { stdout, stderr, status } = run(join(folder, `${name}.mjs`));
     assert.equal(status, 1, name);
-    assert.match(stdout + stderr, /machine\.json/, name);
+    assert.match(stdout + stderr, said, name);
     assert.doesNotMatch(stdout + stderr, /MODULE_NOT_FOUND|Cannot find/, name);
   }
 });
