@@ -39,7 +39,8 @@ export function freeWorkers(spec: ZoneSpec, machines: readonly string[]): string
   );
 }
 
-const placeOf = (machine: string): number => (machineNamed(machine)?.slot ?? 0) % AVAILABILITY_ZONES;
+/** In which of its zone's availability zones a machine stands, from 0. */
+export const placeOf = (machine: string): number => (machineNamed(machine)?.slot ?? 0) % AVAILABILITY_ZONES;
 
 /**
  * Which of the free slots the successor of a worker takes. A volume of EBS never leaves its availability zone: where pods may have

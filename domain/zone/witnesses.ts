@@ -1,6 +1,6 @@
 /** Who says of a machine that it is off or silent, and whether it is the machine that has broken or what is around it. */
 import { z } from 'zod';
-import { AVAILABILITY_ZONES } from './addresses.ts';
+import { placeOf } from './join-slot.ts';
 import { MOST_OFF, named, WITNESSES, type ClusterHealth, type Director } from './health.ts';
 import { machineNamed } from './machine-names.ts';
 import { instanceStep } from './machine-steps.ts';
@@ -79,10 +79,7 @@ export function partitionOf({ machines, off, names = {} }: Omit<MachinesSeen, 'a
     return `more than ${MOST_OFF} of ${machines} machines are off at once, so something else is wrong`;
   if (off.length > 1 && off.length > SHARE * machines)
     return `${off.length} of ${machines} machines are off at once, so something else is wrong`;
-  const places = Map.groupBy(
-    Object.values(names),
-    (name) => (machineNamed(name)?.slot ?? 0) % AVAILABILITY_ZONES,
-  );
+  const places = Map.groupBy(Object.values(names), placeOf);
   const isOff = (name: string) => off.some(({ machine }) => machine === name);
   const lost = [...places.values()].find((all) => all.length > 1 && all.every(isOff));
   return lost && `all ${lost.length} machines of one availability zone are off, so something else is wrong`;
