@@ -2,15 +2,19 @@ import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { connectKubernetes, getPath, type KubernetesAccess } from '../cloud/kubernetes.ts';
 import { orNoObject } from '../cloud/kubernetes-errors.ts';
-import type { NoInput } from './account.ts';
 import { asActivity } from '../frame/failures.ts';
 import { instanceOf, unreadiness } from '../cloud/nodes.ts';
-import { isHeld } from './leader-lease.ts';
+import { leaderOf } from './leader-lease.ts';
 
 const DELAY_MS = 1_000;
 
 export interface ApiServerCheck {
   readonly address?: string;
+}
+
+export interface ComponentsCheck {
+  /** The director on which they must lead: a restored etcd has the leases of those who led when it was backed up. */
+  readonly instanceId?: string;
 }
 
 export interface NodeCheck {
@@ -41,16 +45,16 @@ export const kubernetesLooks = (access: KubernetesAccess) => ({
   }),
 
   /** Waits until controller manager and scheduler have a leader that is alive. */
-  'components.ready': asActivity('check the control plane', async (_input: NoInput) => {
+  'components.ready': asActivity('check the control plane', async ({ instanceId = '' }: ComponentsCheck) => {
     const { coordination } = connectKubernetes(access, Context.current().cancellationSignal);
     const leaders = await Promise.all(
       ['kube-controller-manager', 'kube-scheduler'].map(async (name) => {
         const read = () => orNoObject(coordination.readNamespacedLease({ name, namespace: 'kube-system' }));
-        const lease = await read();
-        return { name, holder: lease?.spec?.holderIdentity ?? '', isAlive: await isHeld(lease, read) };
+        return { name, holder: await leaderOf(read) };
       }),
     );
-    const dead = leaders.filter(({ isAlive }) => !isAlive).map(({ name }) => name);
+    // A leader calls itself by its hostname, which begins with the id of its instance.
+    const dead = leaders.filter(({ holder }) => !holder?.startsWith(instanceId)).map(({ name }) => name);
     if (dead.length > 0) throw new NotYet(`waiting for a leader of ${dead.join(', ')}`, DELAY_MS, { dead });
     return Object.fromEntries(leaders.map(({ name, holder }) => [name, holder]));
   }),

@@ -7,14 +7,18 @@ const FRESH_MS = 30_000;
 const RENEWED_MS = 2_500;
 
 const renewedAt = (lease: V1Lease | undefined): number => new Date(lease?.spec?.renewTime ?? 0).getTime();
+/** A leader that steps down writes the time and no name. */
+const holderOf = (lease: V1Lease | undefined): string | undefined => lease?.spec?.holderIdentity || undefined;
 
-/** Whether a lease has a leader that is alive. Its time is that of another machine: where it is far from ours, a renewal is waited for. */
-export async function isHeld(
-  lease: V1Lease | undefined,
-  again: () => Promise<V1Lease | undefined>,
-): Promise<boolean> {
-  if (renewedAt(lease) === 0) return false;
-  if (Math.abs(Date.now() - renewedAt(lease)) < FRESH_MS) return true;
+/**
+ * Who holds a lease and is alive; `undefined` where nobody is. Its time is that of another machine: where it is far from ours, a
+ * renewal is waited for, which may be a successor's.
+ */
+export async function leaderOf(read: () => Promise<V1Lease | undefined>): Promise<string | undefined> {
+  const lease = await read();
+  if (renewedAt(lease) === 0) return undefined;
+  if (Math.abs(Date.now() - renewedAt(lease)) < FRESH_MS) return holderOf(lease);
   await sleep(RENEWED_MS);
-  return renewedAt(await again()) > renewedAt(lease);
+  const later = await read();
+  return renewedAt(later) > renewedAt(lease) ? holderOf(later) : undefined;
 }

@@ -73,6 +73,10 @@ suite('what the worker of a zone does', () => {
       'kube-controller-manager': 'kube-controller-manager-0',
       'kube-scheduler': 'kube-scheduler-0',
     });
+    await assert.rejects(
+      inActivity(() => checks()['components.ready']({ instanceId: INSTANCE })),
+      /waiting for a leader of kube-controller-manager, kube-scheduler$/,
+    );
   });
 
   test('a node is admitted once it is ready, and only that of the very instance', async () => {

@@ -47,16 +47,18 @@ export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
       ledger: withoutPassing(manifest),
     });
     const discovery = await restoredDiscovery(operation, input);
-    const { revision } = await zoneWorks(operation, input, plan, { mark: left?.mark, seed: discovery.seed });
+    const { machine } = plan;
+    const instanceId = mustRef(made, instanceStep(machine.name));
+    const restored = { instanceId, mark: left?.mark, seed: discovery.seed };
+    const { revision } = await zoneWorks(operation, input, plan, restored);
     await discovery.works();
     keepBackup(operation);
     await removeCopy(operation);
     await removeOld(operation, input, plan, manifest);
-    const { machine } = plan;
     return {
       zone: input.zone,
       backup: plan.backup,
-      director: { machine: machine.name, instanceId: mustRef(made, instanceStep(machine.name)) },
+      director: { machine: machine.name, instanceId },
       replaced: plan.old.instanceId,
       ...(safety === undefined ? {} : { safety }),
       revision,

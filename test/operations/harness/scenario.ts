@@ -7,7 +7,7 @@ import { runPhase, type Disturb, type Ended, type Phase } from './run.ts';
 import { SCENARIO, type Prepare } from './scenarios.ts';
 import type { Variant } from './variants.ts';
 import { Workers } from './workers.ts';
-import { zoneState } from './zone-state.ts';
+import { oldDirectorBack, zoneState } from './zone-state.ts';
 
 export interface Mode {
   readonly variant?: Variant;
@@ -38,6 +38,7 @@ export async function runScenario(lab: Laboratory, mode: Mode = {}): Promise<rea
       const phase = await runPhase(lab, starts, ground, disturb?.(n, worker));
       await lab.front.clearFaults();
       const own = starts.flatMap((start) => start.own);
+      if (zone !== undefined) await oldDirectorBack(zone, phase.ended);
       const changed = zone === undefined ? [] : differences(inside, await zoneState(lab, zone, own));
       done.push({ ...phase, endState: [...phase.endState, ...changed] });
       if (phase.ended.some(({ failure }) => failure !== undefined)) break;

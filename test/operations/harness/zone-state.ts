@@ -5,9 +5,11 @@ import { listObjects, readDocument } from '../../../connections/zone-store.ts';
 import { readManifest } from '../../../clients/zones/manifests.ts';
 import { servicesRecordKey, servicesRecordSchema } from '../../../domain/services/record.ts';
 import { inside, kubectl, machinesOf, type Machine } from '../../system/machines.ts';
+import { until } from '../../system/until.ts';
 import { withoutDrawn, type EndState } from './end-state.ts';
 import { discoveryKeys, ETCDCTL } from './discovery-keys.ts';
 import type { Laboratory } from './laboratory.ts';
+import type { Ended } from './run.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -72,6 +74,15 @@ export async function zoneState(
     .flat()
     .map((line) => withoutDrawn(line, own))
     .toSorted();
+}
+
+/** A restore that is undone starts the old director, and does not wait for it: it may be what was broken. No other end is waited for. */
+export async function oldDirectorBack(zone: string, ended: readonly Ended[]): Promise<void> {
+  if (!ended.some(({ type, record }) => type === 'EtcdRestore' && record?.outcome !== 'done')) return;
+  await until('the old director answers again', 180, async () => {
+    const border = (await machinesOf(zone)).get('border-0');
+    return border && (await kubectl(border, 'get', 'nodes'));
+  });
 }
 
 /** Kubernetes has said by then what it makes of pods that serve. */
