@@ -82,28 +82,26 @@ suite('a zone with the add-ons of the examples', { timeout: 3_600_000 }, () => {
     );
   });
 
-  test('a policy lets in pods of its namespace, and no other', async (t) => {
-    const address = await said('pods -n web -l app=closed', '.items[0].status.podIP');
-    const from = (pod: string) => ask(`exec ${pod} -- timeout 5 wget -qO- http://${address}:8080/`);
+  test('a policy lets in pods of its namespace, and no other; that of the dashboard none', async (t) => {
     const rules = await run('nsenter', [
       ...entering(worker)[1].slice(0, 2),
-      '--net',
-      'nft',
-      'list',
-      'ruleset',
+      ...'--net nft list ruleset'.split(' '),
     ]);
-    if (!/\bqueue\b/.test(rules)) {
+    const from = (pod: string, url: string) => ask(`exec ${pod} -- timeout 5 wget -qO- ${url}`);
+    const guarded = async (pods: string, path: string, answer: RegExp) => {
+      const address = await said(`pods ${pods}`, '.items[0].status.podIP');
+      const url = `http://${address}:8080/${path}`;
+      if (/\bqueue\b/.test(rules)) return url;
       t.diagnostic('this kernel has no NFT_QUEUE: the test leads packets to the controller, by iptables');
-      assert.equal(await from('deploy/open'), 'closed\n');
-      await inside(
-        worker,
-        ...`iptables -t mangle -A FORWARD -d ${address} -m conntrack --ctstate NEW -j NFQUEUE --queue-num 98`.split(
-          ' ',
-        ),
-      );
-    }
-    assert.equal(await from('-n web deploy/friend'), 'closed\n');
-    await assert.rejects(from('deploy/open'), /exit code 143/);
+      assert.match(await from('deploy/open', url), answer);
+      const rule = `FORWARD -d ${address} -m conntrack --ctstate NEW -j NFQUEUE --queue-num 98`;
+      await inside(worker, ...`iptables -t mangle -A ${rule}`.split(' '));
+      return url;
+    };
+    const closed = await guarded('-n web -l app=closed', '', /^closed\n$/);
+    assert.equal(await from('-n web deploy/friend', closed), 'closed\n');
+    await assert.rejects(from('deploy/open', closed), /exit code 143/);
+    await assert.rejects(from('deploy/open', await guarded('-n dashboard', 'health', /OK/)), /exit code 143/);
   });
 
   test('a Service gets a load balancer that answers, and that is no drift', async () => {

@@ -16,7 +16,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { GROUP } from '../../domain/zone/node-labels.ts';
 import { entering, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
-import { front, good, run } from '../system/person.ts';
+import { front, good, run, until } from '../system/person.ts';
 import { OwnZone } from './own-zone.ts';
 import { killOwn } from './web-service.ts';
 
@@ -61,6 +61,23 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
     cpSync(join(folder, out), `/proc/${entering(host)[1][1]}/root/root/${out}`, { recursive: true });
   const onHost = (command: string) =>
     inside(host, 'env', '-i', 'PATH=/usr/local/bin:/usr/sbin:/usr/bin', 'sh', '-ec', command);
+  const servePage = async () => {
+    await good('node', 'label', zone.name, 'worker-1', `${GROUP}outside=true`, '--yes');
+    const file = join(folder, 'services.yml');
+    writeFileSync(file, JSON.stringify({ page: PAGE }));
+    await good(
+      'service',
+      'apply',
+      file,
+      '--zone',
+      zone.name,
+      '--yes',
+      '--soak',
+      '1s',
+      '--on-failure',
+      'keep',
+    );
+  };
 
   before(async () => {
     await zone.create({
@@ -148,20 +165,7 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
   });
 
   test('a service on it has its credentials, and is reached by the border', async () => {
-    await good('node', 'label', zone.name, 'worker-1', `${GROUP}outside=true`, '--yes');
-    writeFileSync(join(folder, 'services.yml'), JSON.stringify({ page: PAGE }));
-    await good(
-      'service',
-      'apply',
-      join(folder, 'services.yml'),
-      '--zone',
-      zone.name,
-      '--yes',
-      '--soak',
-      '1s',
-      '--on-failure',
-      'keep',
-    );
+    await servePage();
     const border = await zone.machine('border-0');
     assert.match(await (await fetch(`http://${border.publicIp}/page/`)).text(), /x509\/page\/server/);
     assert.match(await kubectl(border, 'get', 'pods', '-o', 'wide'), /page.*i-ffff/);
@@ -186,6 +190,27 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
       '',
     );
     assert.doesNotMatch(await kubectl(await zone.machine('border-0'), 'get', 'nodes'), /i-ffff/);
+  });
+
+  test('it joins again and dies; since nobody can know that it is off, a person says that it goes', async (t) => {
+    await script('again', '--detach');
+    carry('again');
+    assert.match(await onHost('/root/again/join'), /this host is ready/);
+    await servePage();
+    await front().removeHosts();
+    const removal = `remove-${zone.name}-worker-1`;
+    await good('node', 'remove', zone.name, 'worker-1', '--yes', '--drain-deadline', '10s', '--detach');
+    const asks = async () =>
+      /^.*not drained in time.*$/m.exec((await good('op', 'explain', removal)).stdout)?.[0];
+    t.diagnostic(await until('the question', 300, asks, 3_000));
+    await good('op', 'decide', removal, 'terminate');
+    const client = await connectTemporal(loadContext('sandbox'));
+    t.after(() => client.connection.close());
+    await client.workflow.getHandle(removal).result();
+    assert.doesNotMatch(await kubectl(await zone.machine('border-0'), 'get', 'nodes'), /i-ffff/);
+    await good('service', 'rm', zone.name, 'page', '--yes');
+    assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
+    await zone.heals();
   });
 });
 
