@@ -7,7 +7,6 @@ import {
   type Filter,
   type Instance,
 } from '@aws-sdk/client-ec2';
-import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { withRemedy } from '../../domain/reasons/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
@@ -18,7 +17,7 @@ import { attachVolume, volumesOf } from '../cloud/volumes.ts';
 import { textOf } from '../cloud/stored-plan.ts';
 import { given, tagAtCreation } from '../cloud/tags.ts';
 import { byTags } from '../frame/by-tags.ts';
-import { ageMs } from '../frame/clock.ts';
+import { withinAttempt } from '../frame/eager.ts';
 import type { Effect, EffectContext } from '../frame/effect-types.ts';
 
 type Plan = PlanOf<'instance'>;
@@ -51,7 +50,7 @@ export function instanceEffect({ ec2, s3 }: Pick<Clients, 'ec2' | 's3'>): Effect
       const BlockDeviceMappings = await volumesOf(ec2, plan, context.signal);
       const request = { ...runRequest(plan, userData, context), BlockDeviceMappings };
       const run = () => ec2.send(new RunInstancesCommand(request), { abortSignal: context.signal });
-      const { Instances = [] } = await onceSeen(run);
+      const { Instances = [] } = await withinAttempt(run, UNTIL_SEEN);
       return refOf(given(Instances[0], 'Instances'));
     },
 
@@ -88,19 +87,9 @@ export function instanceEffect({ ec2, s3 }: Pick<Clients, 'ec2' | 's3'>): Effect
 
 /** So long EC2 usually takes to see a new instance profile. */
 const UNSEEN_MS = 20_000;
-const PAUSE_MS = 2_000;
 
 /** A launch that came too early has made nothing, so only it is sent again: another attempt would first look for what it made. */
-async function onceSeen<T>(run: () => Promise<T>): Promise<T> {
-  for (;;) {
-    try {
-      return await run();
-    } catch (error) {
-      if (!isTooEarly(error) || ageMs() > UNSEEN_MS) throw error;
-    }
-    await Context.current().sleep(PAUSE_MS);
-  }
-}
+const UNTIL_SEEN = { isWaitedFor: isTooEarly, pauseMs: 2_000, attemptMs: UNSEEN_MS, youngMs: UNSEEN_MS };
 
 const isLeaving = ({ State }: Instance): boolean => State?.Name === 'shutting-down';
 

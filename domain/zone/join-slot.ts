@@ -13,9 +13,8 @@ export const workerSlots = ({ kubernetes, network }: ZoneSpec): number =>
 /** @param machine the lowest free slot without it */
 export function slotFor({ zone, spec, machines }: ZoneAbout, role: MachineRole, machine?: string): number {
   const slots = { director: directorSlots(spec), border: slotsOf('border'), worker: workerSlots(spec) }[role];
-  const taken = new Set(machines);
   if (machine === undefined) {
-    const free = Array.from({ length: slots }, (_, at) => at).find((at) => !taken.has(`${role}-${at}`));
+    const [free] = freeSlots(role, slots, machines);
     if (free !== undefined) return free;
     throw new ZonewrightError(
       'Conflict',
@@ -27,17 +26,19 @@ export function slotFor({ zone, spec, machines }: ZoneAbout, role: MachineRole, 
     const expected = `${role}-<slot> with a slot from 0 to ${slots - 1}`;
     throw new InvalidInput('the name of the machine', [{ path: 'machine', value: machine, expected }]);
   }
-  if (!taken.has(machine)) return named.slot;
+  if (!machines.includes(machine)) return named.slot;
   throw new ZonewrightError('Conflict', `Cannot join ${machine} to zone "${zone}": its slot is taken`);
 }
 
-/** Slots of workers that nobody has, the lowest first. */
-export function freeWorkers(spec: ZoneSpec, machines: readonly string[]): string[] {
+/** Slots that nobody has, the lowest first. */
+function freeSlots(role: MachineRole, slots: number, machines: readonly string[]): number[] {
   const taken = new Set(machines);
-  return Array.from({ length: workerSlots(spec) }, (_, slot) => `worker-${slot}`).filter(
-    (name) => !taken.has(name),
-  );
+  return Array.from({ length: slots }, (_, slot) => slot).filter((slot) => !taken.has(`${role}-${slot}`));
 }
+
+/** Names that a new worker can have, the lowest first. */
+export const freeWorkers = (spec: ZoneSpec, machines: readonly string[]): string[] =>
+  freeSlots('worker', workerSlots(spec), machines).map((slot) => `worker-${slot}`);
 
 /** In which of its zone's availability zones a machine stands, from 0. */
 export const placeOf = (machine: string): number => (machineNamed(machine)?.slot ?? 0) % AVAILABILITY_ZONES;
