@@ -196,6 +196,9 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
     await script('again', '--detach');
     carry('again');
     assert.match(await onHost('/root/again/join'), /this host is ready/);
+    const client = await connectTemporal(loadContext('sandbox'));
+    t.after(() => client.connection.close());
+    await client.workflow.getHandle(`join-${zone.name}-worker-1`).result();
     await servePage();
     await front().removeHosts();
     const removal = `remove-${zone.name}-worker-1`;
@@ -204,8 +207,6 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
       /^.*not drained in time.*$/m.exec((await good('op', 'explain', removal)).stdout)?.[0];
     t.diagnostic(await until('the question', 300, asks, 3_000));
     await good('op', 'decide', removal, 'terminate');
-    const client = await connectTemporal(loadContext('sandbox'));
-    t.after(() => client.connection.close());
     await client.workflow.getHandle(removal).result();
     assert.doesNotMatch(await kubectl(await zone.machine('border-0'), 'get', 'nodes'), /i-ffff/);
     await good('service', 'rm', zone.name, 'page', '--yes');
