@@ -10,7 +10,7 @@ import { asActivity } from '../frame/failures.ts';
 import type { ServicesAccess } from '../services/access.ts';
 import { mustBeWell, type Instances } from '../services/instances.ts';
 import { forgetCoordination, writeDefinition } from '../services/definitions.ts';
-import { readRouting } from '../services/routing.ts';
+import { routingOf } from '../services/witnessed-routing.ts';
 import { leftOf } from '../services/retreat.ts';
 import { keepLooking } from '../services/keep-looking.ts';
 import { changeSet, connectCluster, listSets, readSet, settledNotes } from '../services/sets.ts';
@@ -46,7 +46,7 @@ export const serviceActs = (access: ServicesAccess) => {
 
     /** Stops all instances of a service that no router knows. */
     'service.stop': asActivity('stop a service', async ({ service }: { readonly service: string }) => {
-      const { hosts } = await readRouting(access.discovery, service);
+      const { hosts } = await routingOf(access, service);
       if (hosts.size > 0)
         throw new ZonewrightError(
           'GateFailed',

@@ -5,7 +5,7 @@ import { instancesText } from '../../domain/services/instances.ts';
 import type { Effect, EffectSettings } from '../frame/effect-types.ts';
 import type { ServicesAccess } from '../services/access.ts';
 import { mustNotBeFrozen } from '../services/guards.ts';
-import { readRouting } from '../services/routing.ts';
+import { routingOf } from '../services/witnessed-routing.ts';
 import { leftOf, podsFrom } from '../services/retreat.ts';
 import { changeSet, connectCluster, noteOf, readSet, SHRUNK } from '../services/sets.ts';
 
@@ -24,7 +24,7 @@ export function serviceShrinkEffect(
     async create(plan, { owner, signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
       const { service, generation } = plan;
-      const routing = await readRouting(access.discovery, service);
+      const routing = await routingOf(access, service);
       mustNotBeFrozen(service, routing);
       const name = setName(service, generation);
       const set = await readSet(cluster, service, generation);

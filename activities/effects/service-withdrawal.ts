@@ -7,7 +7,8 @@ import { withdrawPod } from '../cloud/pods.ts';
 import type { Effect, EffectSettings } from '../frame/effect-types.ts';
 import type { ServicesAccess } from '../services/access.ts';
 import { mustNotBeMissed } from '../services/guards.ts';
-import { behind, readRouting, type Routing } from '../services/routing.ts';
+import { behind, type Routing } from '../services/routing.ts';
+import { routingOf } from '../services/witnessed-routing.ts';
 import { leftOf, podsFrom } from '../services/retreat.ts';
 import { changeSet, connectCluster, noteOf, readSet, RETURNING, WITHDRAWING } from '../services/sets.ts';
 import type { Cluster, Pod, Set } from '../services/sets.ts';
@@ -35,7 +36,7 @@ export function serviceWithdrawalEffect(
           'GateFailed',
           `Cannot withdraw ${instancesText(service, plan)}: "${name}" is gone`,
         );
-      mustNotBeMissed(service, await readRouting(access.discovery, service), numbersOf(plan), keep);
+      mustNotBeMissed(service, await routingOf(access, service), numbersOf(plan), keep);
       const [withdrawing, returning] = notesOf(plan);
       const annotations = { [withdrawing]: owner.operation, [returning]: null };
       // Pods that are made meanwhile are born withdrawn, but for those of a set of which some stay.
@@ -63,7 +64,7 @@ export function serviceWithdrawalEffect(
       const operation = set.annotations[withdrawing] ?? set.annotations[returning] ?? null;
       const annotations = { [withdrawing]: null, [returning]: operation };
       await changeSet(cluster, ref.id, { annotations, withdrawn: null });
-      const routing = await readRouting(access.discovery, plan.service);
+      const routing = await routingOf(access, plan.service);
       const because = (await callBack(cluster, set, plan, routing)) ?? unreturned(plan, routing);
       if (because !== undefined) throw new NotYet(because, pollMs);
       await changeSet(cluster, ref.id, { annotations: { [returning]: null } });

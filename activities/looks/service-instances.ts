@@ -7,7 +7,8 @@ import type { HealthCheck } from '../../domain/services/shape.ts';
 import { asActivity } from '../frame/failures.ts';
 import type { ServicesAccess } from '../services/access.ts';
 import { askInstance } from '../services/ask-instance.ts';
-import { isAt, readRouting } from '../services/routing.ts';
+import { isAt } from '../services/routing.ts';
+import { routingOf } from '../services/witnessed-routing.ts';
 import type { Instances } from '../services/instances.ts';
 import { connectCluster, listPods } from '../services/sets.ts';
 import { keepLooking } from '../services/keep-looking.ts';
@@ -28,10 +29,7 @@ export const serviceInstanceLooks = (access: ServicesAccess) => {
       'look at instances',
       async ({ service }: { readonly service: string }): Promise<InstanceState[]> => {
         const api = cluster();
-        const [pods, routing] = await Promise.all([
-          listPods(api, service),
-          readRouting(access.discovery, service),
-        ]);
+        const [pods, routing] = await Promise.all([listPods(api, service), routingOf(access, service)]);
         return Promise.all(
           pods.map(async (pod) => ({
             ...{ instance: pod.number, generation: pod.generation, node: pod.node, address: pod.ip },
@@ -87,7 +85,7 @@ async function steady(
   const { service, generation } = instances;
   const [pods, routing] = await Promise.all([
     listPods(connectCluster(access.kubernetes, signal), service, generation),
-    readRouting(access.discovery, service),
+    routingOf(access, service),
   ]);
   const answers = await Promise.all(pods.map(({ ip }) => askInstance(ip, health, signal)));
   const gone = numbersOf(instances).filter((number) => !routing.hosts.has(number));

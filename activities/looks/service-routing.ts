@@ -8,7 +8,8 @@ import type { ServicesAccess } from '../services/access.ts';
 import type { Instances } from '../services/instances.ts';
 import { draining } from '../services/draining.ts';
 import { lookAtService, type FoundService } from '../services/found.ts';
-import { behind, isAt, readRouting, type Routing } from '../services/routing.ts';
+import { behind, isAt, type Routing } from '../services/routing.ts';
+import { routingOf } from '../services/witnessed-routing.ts';
 import { keepLooking } from '../services/keep-looking.ts';
 import { connectCluster, listPods } from '../services/sets.ts';
 
@@ -44,7 +45,7 @@ export const serviceRoutingLooks = (access: ServicesAccess) => {
     because: (routing: Routing) => string | undefined | Promise<string | undefined>,
   ): Promise<Routed> =>
     keepLooking(access, async () => {
-      const routing = await readRouting(access.discovery, service);
+      const routing = await routingOf(access, service);
       const { revision, frozenSince } = routing;
       if (frozenSince !== undefined) return { revision, frozenSince };
       const open = await because(routing);
@@ -54,10 +55,7 @@ export const serviceRoutingLooks = (access: ServicesAccess) => {
       return { revision };
     });
   const mustBeProjected = async (service: string, isRouted: boolean): Promise<void> => {
-    const [pods, routing] = await Promise.all([
-      listPods(cluster(), service),
-      readRouting(access.discovery, service),
-    ]);
+    const [pods, routing] = await Promise.all([listPods(cluster(), service), routingOf(access, service)]);
     const serving = pods.filter(({ isUp, isLeaving, isWithdrawn }) => isUp && !isLeaving && !isWithdrawn);
     const missing = serving.filter(({ number, ip }) => !isAt(ip, routing.hosts.get(number)));
     if (missing.length > 0)
@@ -69,10 +67,7 @@ export const serviceRoutingLooks = (access: ServicesAccess) => {
   };
   /** Why fewer than so many serve, by what the others say of themselves. */
   const missing = async (service: string, atLeast: number): Promise<string | undefined> => {
-    const [pods, routing] = await Promise.all([
-      listPods(cluster(), service),
-      readRouting(access.discovery, service),
-    ]);
+    const [pods, routing] = await Promise.all([listPods(cluster(), service), routingOf(access, service)]);
     const late = behind(routing);
     if (routing.hosts.size >= atLeast)
       return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;
@@ -144,7 +139,7 @@ export const serviceRoutingLooks = (access: ServicesAccess) => {
      */
     'service.drained': asActivity('drain', ({ service, going, drainSeconds }: Draining): Promise<Drained> =>
       keepLooking(access, async () => {
-        const routing = await readRouting(access.discovery, service);
+        const routing = await routingOf(access, service);
         const { frozenSince } = routing;
         if (frozenSince !== undefined) return { cut: [], frozenSince };
         const { because, note, open } = draining(routing, going.flatMap(numbersOf), noteOf(), drainSeconds);

@@ -18,7 +18,8 @@ import {
 } from '../cloud/pods.ts';
 import type { ServicesAccess } from '../services/access.ts';
 import { draining } from '../services/draining.ts';
-import { readRouting, type Routing } from '../services/routing.ts';
+import type { Routing } from '../services/routing.ts';
+import { routingOf } from '../services/witnessed-routing.ts';
 import { temporalNow } from '../frame/clock.ts';
 
 /** What became of a pod that was asked to go; nothing when it is gone. */
@@ -98,7 +99,7 @@ function refused(view: PodView, budgets: readonly BudgetView[], error: unknown):
 /** Instances of services are let go by their routers first. The answer says what one of them waits for, if anything. */
 async function instancesThatMayGo(
   cluster: Cluster,
-  { discovery }: ServicesAccess,
+  access: ServicesAccess,
   pods: readonly V1Pod[],
   budgets: readonly BudgetView[],
   { operation, skipBudgets }: Leave,
@@ -109,15 +110,15 @@ async function instancesThatMayGo(
   const instances = announced.length === 0 ? [] : (await instancesOfZone(cluster)).map(podView);
   const steps = planWithdrawals(announced, instances, budgets, skipBudgets === true);
   const routings = new Map<string, Promise<Routing>>();
-  const routingOf = (service: string): Promise<Routing> => {
-    const routing = routings.get(service) ?? readRouting(discovery, service);
+  const readOnce = (service: string): Promise<Routing> => {
+    const routing = routings.get(service) ?? routingOf(access, service);
     routings.set(service, routing);
     return routing;
   };
   return async (pod, { uid, service }) => {
     const step = steps.get(uid);
     if (service === undefined || step === 'evict') return undefined;
-    if (step === undefined) return served(cluster, pod, await routingOf(service));
+    if (step === undefined) return served(cluster, pod, await readOnce(service));
     if (step !== 'withdraw') return { blocked: step };
     await withdrawPod(cluster, nameOf(pod), operation);
     return byRouters(pod, 'it has just been withdrawn');

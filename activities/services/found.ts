@@ -4,7 +4,7 @@ import { NAMESPACE } from '../../domain/services/objects.ts';
 import { laterAttributes } from '../../domain/services/known-attributes.ts';
 import type { Generation } from '../../domain/services/record.ts';
 import type { ServicesAccess } from './access.ts';
-import { readRouting } from './routing.ts';
+import { routingOf } from './witnessed-routing.ts';
 import { connectCluster, listPods, listSets } from './sets.ts';
 
 /** What is found of a service before anything changes. */
@@ -27,7 +27,7 @@ export async function lookAtService(
   const [sets, pods, routing, scalers] = await Promise.all([
     listSets(api, service),
     listPods(api, service),
-    readRouting(access.discovery, service),
+    routingOf(access, service),
     api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace: NAMESPACE }),
   ]);
   const names = new Set(sets.map(({ name }) => name));

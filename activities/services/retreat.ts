@@ -5,7 +5,7 @@ import type { ServicesAccess } from './access.ts';
 import { draining } from './draining.ts';
 import { mustNotBeMissed } from './guards.ts';
 import type { Instances } from './instances.ts';
-import { readRouting } from './routing.ts';
+import { routingOf } from './witnessed-routing.ts';
 import { changeSet, listPods, madeBy, type Cluster, type Set } from './sets.ts';
 
 /** Instances that shall go: a whole generation, or those with its highest numbers. */
@@ -40,8 +40,8 @@ export async function retreat(
 ): Promise<void> {
   const { service, keep, drainSeconds } = plan;
   const operation = madeBy(set) ?? 'removal';
-  const routing = await readRouting(access.discovery, service);
   const numbers = numbersOf(plan);
+  const routing = await routingOf(access, service, keep === 0 ? numbers : []);
   const mayGo = () => {
     if (numbers.some((number) => routing.hosts.has(number))) mustNotBeMissed(service, routing, numbers, keep);
   };
