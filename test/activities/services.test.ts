@@ -200,6 +200,19 @@ suite('services on a real API server and etcd', () => {
     await deletePods('b', 2);
   });
 
+  test('presence is waited for while an instance is up; where none is, the service is dead, and nothing is announced', async () => {
+    await generations().create({ owner: someOwner('services/dead/g1'), plan: planOf('dead', 1, 1) });
+    await grow('dead', 1, 1, 2);
+    await makePods('dead', 1, [1], false);
+    await route('dead', [1, 2]);
+    await write('/projector/frozen/dead', '{"since":"2026-01-01T00:00:00Z"}');
+    const thawed = () => inActivity(() => checks()['service.thawed']({ service: 'dead' }));
+    assert.equal((await thawed()).generations[0]?.announced, 0);
+    await makePods('dead', 1, [2]);
+    await assert.rejects(thawed(), /all presence of "dead" is lost/);
+    await deletePods('dead', 1);
+  });
+
   test('an instance that a node announces without running it is not announced', async () => {
     await makePods('stolen', 1, [1, 2]);
     const instances = { service: 'stolen', generation: 1, first: 1, count: 2, atLeast: 2 };

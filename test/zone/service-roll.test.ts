@@ -8,8 +8,8 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { Load } from '../../sandbox/load/load.ts';
 import { isGate, sampled } from '../operations/harness/kills.ts';
-import type { Machine } from '../system/machines.ts';
-import { good, json, run } from '../system/person.ts';
+import { inside, type Machine } from '../system/machines.ts';
+import { good, json, run, until } from '../system/person.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 import {
   aborted,
@@ -33,6 +33,55 @@ const ill = () =>
   fileOf('ill', (text) => text.replace('response.end(body)', 'response.writeHead(503).end()'));
 const change = (verb: string, ...more: string[]) =>
   good('service', verb, ZONE, 'web', ...more, '--yes', '--soak', '1s');
+
+/** A service that is well as long as the workers have a file with the name of its version. */
+const frail = (version: string) =>
+  fileOf(`frail-${version}`, () =>
+    JSON.stringify({
+      frail: {
+        ...{ num_instances: 1, health: { path: `/${version}`, interval_seconds: 1 } },
+        public_endpoints: [{ name: 'frail', port: 8080, scheme: 'http' }],
+        containers: [
+          {
+            ...{
+              name: 'frail',
+              image: 'zonewright.dev/busybox:1',
+              port: 8080,
+              volumes: { '/srv/frail': '/www' },
+            },
+            args: ['sh', '-c', 'trap exit TERM; httpd -f -p 8080 -h /www & wait'],
+          },
+        ],
+      },
+    }),
+  );
+
+async function deadService(): Promise<void> {
+  const workers = [...(await sharedZone())].filter(([name]) => name.startsWith('worker-'));
+  const onWorkers = (script: string) =>
+    Promise.all(
+      workers.map(([, one]) => inside(one, 'sh', '-c', `mkdir -p /srv/frail; cd /srv/frail; ${script}`)),
+    );
+  const rollTo = (version: string, ...more: string[]) =>
+    run('service', 'roll', ZONE, 'frail', '--file', frail(version), '--yes', '--wait', '3m', ...more);
+  await onWorkers('touch v1 v3');
+  await good('service', 'apply', frail('v1'), '--zone', ZONE, '--only', 'frail', '--yes', '--soak', '1s');
+  await onWorkers('rm v1');
+  const isFrozen = async () =>
+    (await run('zone', 'health', ZONE)).stdout.includes('all presence of "frail" is lost');
+  await until('routers to keep its last instance', 120, isFrozen, 2_000);
+  const never = await rollTo('v2', '--give-up', '8s', '--on-failure', 'roll-back');
+  assert.match(never.stderr, /everything was undone/);
+  const id = `roll-${ZONE}-frail`;
+  assert.equal((await rollTo('v3', '--soak', '5m', '--detach')).code, 0);
+  await untilBegan('watch', id);
+  await good('op', 'abort', id, '--reason', 'for a test', '--yes');
+  assert.match(
+    (await run('op', 'show', id, '--follow', '--wait', '3m', '--json')).stdout,
+    /everything was undone/,
+  );
+  await good('service', 'rm', ZONE, 'frail', '--yes', '--wait', '3m');
+}
 
 /** What happens to a roll; each leaves five instances that serve. */
 const VARIANTS: Readonly<Record<string, () => Promise<void>>> = {
@@ -68,6 +117,8 @@ const VARIANTS: Readonly<Record<string, () => Promise<void>>> = {
     assert.equal(third.code, 0, third.stderr);
     assert.match((await good('service', 'history', ZONE, 'web')).stdout, /web v7[^]*web v8/);
   },
+  'beside it a service has died: it is rolled, taken back before and after it serves, and removed':
+    deadService,
   'it is aborted while it withdraws': () => aborted('withdraw', versionFile('v4')),
   'it is aborted while it stops old ones': () => aborted('stop', versionFile('v5')),
   'it is aborted once old ones have stopped': () => aborted('watch', versionFile('v6')),

@@ -40,11 +40,11 @@ export const roll = (file: string, ...more: string[]) =>
 export const follow = () => run('op', 'show', ROLL, '--follow', '--json');
 
 /** Asks the operation itself: some steps are over before a command has begun. */
-export async function untilBegan(step: string): Promise<void> {
+export async function untilBegan(step: string, id = ROLL): Promise<void> {
   const client = await connectTemporal(loadContext('sandbox'));
   try {
     const look = async () => {
-      const { steps } = await client.workflow.getHandle(ROLL).query<Progress>('progress');
+      const { steps } = await client.workflow.getHandle(id).query<Progress>('progress');
       return steps.some((one) => one.step.startsWith(step) && one.state !== 'waiting');
     };
     await until(`"${step}" to begin`, 120, look, 50);
