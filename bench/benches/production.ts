@@ -74,6 +74,10 @@ async function lifeOfZone(state: SandboxState, figures: Measurements): Promise<v
   });
   const removed = await operation('NodeRemove', 'node', 'remove', ZONE, 'worker-3');
   seconds('NodeRemove', 'whole operation, of an idle worker', removed.seconds, 3);
+  figures.add('the same, beyond the end of its machine', beyond(removed, /^instance\.delete/), {
+    unit: 's',
+    group: 'NodeRemove',
+  });
   await command('PromoteZone', ['zone', 'promote', ZONE]);
   await command('NodeReplace of a director in its slot', ['node', 'replace', ZONE, 'director-1']);
   await runCli(['zone', 'promote', ZONE, '--withdraw', '--yes']);
