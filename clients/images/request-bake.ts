@@ -3,6 +3,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { kubernetesOf, type Extra, type Recipe } from '../../domain/recipe.ts';
+import type { ZoneSpec } from '../../domain/zone/spec.ts';
 import { mustBeAccount } from '../account.ts';
 import { mustHaveQuota } from '../quotas.ts';
 import { placeMachines } from '../offers.ts';
@@ -127,4 +128,13 @@ export async function sendRecipe(
 ): Promise<void> {
   onProgress(`uploading the recipe (${Math.ceil(packed.bytes / 1_000_000)} MB)`);
   await withAws(context, ({ s3 }) => uploadRecipe(s3, context.store.bucket, packed));
+}
+
+/** Hosts install the recipe of their zone's image. One that needs no bake may have been baked by way of another store. */
+export async function sendRecipeForHosts(
+  context: ZonewrightContext,
+  { hosts }: Pick<ZoneSpec, 'hosts'>,
+  bake: BakeRequest | undefined,
+): Promise<void> {
+  if (hosts !== undefined && bake?.baked !== undefined) await sendRecipe(context, bake);
 }

@@ -34,7 +34,8 @@ export async function uploadRecipe(
   return { digest, key, archiveSha256, bytes };
 }
 
-async function storedChecksum(
+/** SHA-256 of the archive below a key, hex; `undefined` where there is none. */
+export async function storedChecksum(
   s3: Pick<S3Client, 'send'>,
   bucket: string,
   key: string,

@@ -6,6 +6,7 @@ import type { PriceList } from '../../domain/prices.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { printPlan, type Surroundings } from '../../domain/zone/print-plan.ts';
 import { zoneName } from '../../domain/zone/spec.ts';
+import { sendRecipeForHosts } from '../images/request-bake.ts';
 import { readPrices } from '../prices.ts';
 import { firstFree, mustBeHosted } from '../zones/index-of-zone.ts';
 import { quotasText } from '../quotas.ts';
@@ -103,7 +104,10 @@ function requestOf(
       ),
     hash,
     input: { environment, zone, spec, facts: { ...facts, imageId } },
-    provide: () => withAws(context, (aws) => sendResources(aws, context.store.bucket, prepared.resources)),
+    provide: async () => {
+      await withAws(context, (aws) => sendResources(aws, context.store.bucket, prepared.resources));
+      await sendRecipeForHosts(context, spec, prepared.bake);
+    },
     done: createdText,
   });
 }

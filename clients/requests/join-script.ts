@@ -5,6 +5,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readText } from '../../connections/zone-store.ts';
 import { recipeKey } from '../../domain/archive.ts';
 import { HOUR } from '../../domain/durations.ts';
@@ -16,10 +17,11 @@ import { authoritiesFolder } from '../../domain/zone/access-steps.ts';
 import { machineConfig } from '../../domain/zone/configuration.ts';
 import { HOST_ID, hostSchema } from '../../domain/hosts.ts';
 import { joinSteps, planJoin, type JoinSteps } from '../../domain/zone/join.ts';
-import { aboutZone } from '../../domain/zone/manifest.ts';
+import { aboutZone, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import { ARCHIVE, joinScript, type JoinScript } from '../../machine/join-script.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findImage } from '../images/catalog.ts';
+import { storedChecksum } from '../recipes/upload.ts';
 import { table } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { mustKeepSkew } from '../zones/skew.ts';
@@ -60,6 +62,7 @@ export async function prepareJoinScript(
   const folder = out ?? `join-${plan.zone}-${name}`;
   mustBePossible(folder, expires);
   await withAws(context, (aws) => mustKeepSkew(aws, manifest, [plan]));
+  const recipe = await withAws(context, (aws) => recipeOf(aws, context.store.bucket, manifest));
   return operationRequest({
     type: 'NodeJoin',
     id: `join-${plan.zone}-${name}`,
@@ -83,7 +86,7 @@ export async function prepareJoinScript(
     },
     provide: async () => {
       const steps = joinSteps(aboutZone(manifest), request, nodeUserData);
-      await withAws(context, (aws) => writeFolder(aws, folder, steps, { token, expiresAt }));
+      await withAws(context, (aws) => writeFolder(aws, folder, steps, { ...recipe, token, expiresAt }));
       progress(`copy "${folder}" to the host, and run "./join" in it as root`);
     },
     done: joinedText,
@@ -99,34 +102,41 @@ function mustBePossible(folder: string, expires: number): void {
   if (issues.length > 0) throw new InvalidInput('the options', issues);
 }
 
-/** The host installs the very recipe that the image of its zone was baked from. */
+/** The host installs the very recipe that the image of its zone was baked from. @throws {ClientError} where the store lacks it */
+async function recipeOf(aws: AwsClients, bucket: string, { zone, imageId }: ZoneManifest) {
+  const { recipeDigest, architecture } = await findImage(aws, imageId);
+  const key = recipeKey(recipeDigest);
+  const archiveSha256 = await storedChecksum(aws.s3, bucket, key);
+  if (archiveSha256 !== undefined) return { key, architecture, archiveSha256 };
+  const message = `Cannot write a script for "${zone}": store "${bucket}" lacks the recipe of its image "${imageId}"`;
+  throw new ClientError(EXIT.refused, message, {
+    expectation: `"${key}", copied from the store by which that image was baked`,
+  });
+}
+
 async function writeFolder(
   aws: AwsClients,
   folder: string,
   { layout, machine }: JoinSteps,
-  invitation: Pick<JoinScript, 'token' | 'expiresAt'>,
+  { key, ...given }: Omit<JoinScript, 'config' | 'hosts' | 'authority'> & { readonly key: string },
 ): Promise<void> {
-  const { bucket, imageId } = layout.facts;
+  const { bucket } = layout.facts;
   const { hosts } = layout.spec;
-  const { recipeDigest, architecture } = await findImage(aws, imageId);
   const authority = await readText(aws, bucket, `${authoritiesFolder(layout)}/kubernetes/certificate.pem`);
-  const wanted = new GetObjectCommand({ Bucket: bucket, Key: recipeKey(recipeDigest) });
-  const { Body, Metadata: { sha256: archiveSha256 } = {} } = await aws.s3.send(wanted, { requestTimeout: 0 });
-  if (hosts === undefined || authority === undefined || archiveSha256 === undefined)
+  if (hosts === undefined || authority === undefined)
     throw new ZonewrightError(
       'Conflict',
-      `Cannot write a script for "${layout.zone}": the zone store lacks its authority, or the checksum of its recipe`,
+      `Cannot write a script for "${layout.zone}": the zone store lacks its authority`,
     );
-  const script = joinScript({
-    ...invitation,
-    config: machineConfig(layout, machine),
-    hosts,
-    authority,
-    archiveSha256,
-    architecture,
+  const { Body } = await aws.s3.send(new GetObjectCommand({ Bucket: bucket, Key: key }), {
+    requestTimeout: 0,
   });
+  const script = joinScript({ ...given, config: machineConfig(layout, machine), hosts, authority });
   await mkdir(folder, { recursive: true, mode: 0o700 });
   await writeFile(join(folder, ARCHIVE), Body as Readable);
   await writeFile(join(folder, 'join'), script, { mode: 0o700 });
-  await writeFile(join(folder, 'SHA256SUMS'), `${sha256Hex(script)}  join\n${archiveSha256}  ${ARCHIVE}\n`);
+  await writeFile(
+    join(folder, 'SHA256SUMS'),
+    `${sha256Hex(script)}  join\n${given.archiveSha256}  ${ARCHIVE}\n`,
+  );
 }

@@ -13,6 +13,7 @@ import { mustBeOffered, mustHaveRoom } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 import { drawPlan } from '../pictures/plan.ts';
+import { sendRecipeForHosts } from '../images/request-bake.ts';
 import { readPrices } from '../prices.ts';
 import { costsOf, fatesOf, updateText, type Consequences } from './update-plan.ts';
 
@@ -44,8 +45,9 @@ export async function prepareUpdateZone(
       quotas: await mustHaveRoom(aws, sources, manifest, addedBy(update)),
       services: await drainedBy(update, aws, context.store.bucket, manifest),
     };
+    const provide = () => sendRecipeForHosts(context, spec, found?.bake);
     const request = (id: string, plan = planned(id)) =>
-      requestOf(manifest, { spec, imageId: id }, plan, context.store.bucket, consequences);
+      requestOf(manifest, { spec, imageId: id }, plan, context.store.bucket, consequences, provide);
     const asked = request(imageId, update);
     if (found?.bake === undefined || found.imageId !== undefined) return asked;
     const bake = bakeRequest(sources, found.bake);
@@ -83,6 +85,7 @@ function requestOf(
   plan: UpdatePlan,
   bucket: string,
   consequences: Consequences,
+  provide: () => Promise<void>,
 ): OperationRequest<'UpdateZone'> {
   const { zone, environment, domain } = manifest;
   const { rules, moves, hash } = plan;
@@ -100,6 +103,7 @@ function requestOf(
     document: { ...plan, ...consequences },
     hash,
     input: { environment, zone, bucket, ...wanted },
+    provide,
     ...(isDone ? { already: { zone, joined: [], removed: [] } } : {}),
     done: ({ joined, removed }) =>
       `${domain} is as its file says; joined: ${namesOf(joined)}; gone: ${namesOf(removed)}`,

@@ -12,8 +12,10 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
+import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
+import { deleteObject, listObjects } from '../../connections/zone-store.ts';
 import { GROUP } from '../../domain/zone/node-labels.ts';
 import { entering, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
 import { front, good, run, until } from '../system/person.ts';
@@ -212,6 +214,19 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
     await good('service', 'rm', zone.name, 'page', '--yes');
     assert.match((await good('zone', 'drift', zone.name)).stdout, /is as its manifest says/);
     await zone.heals();
+  });
+
+  test('without the recipe in the store no script is planned; an image that needs no bake brings it', async () => {
+    const context = loadContext('sandbox');
+    const { bucket } = context.store;
+    await withAws(context, async (aws) => {
+      for (const { key } of await listObjects(aws, bucket, 'recipes/')) await deleteObject(aws, bucket, key);
+    });
+    const { code, stderr } = await script('none', '--plan');
+    assert.equal(code, 3, stderr);
+    assert.match(stderr, /lacks the recipe of its image[^]*recipes\/\w+\.tar\.gz/);
+    await zone.update({ tags: { team: 'outside' } }, '--image');
+    assert.equal((await script('none', '--plan')).code, 0);
   });
 });
 
