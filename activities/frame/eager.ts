@@ -2,7 +2,7 @@ import { ApplicationFailure, Context } from '@temporalio/activity';
 import { ageMs } from './clock.ts';
 
 /** Times are milliseconds. */
-export interface Patience {
+export interface Tries {
   readonly isWaitedFor: (error: unknown) => boolean;
   /** Between two tries of one attempt. */
   readonly pauseMs: number;
@@ -13,8 +13,8 @@ export interface Patience {
 }
 
 /** Tries again within the attempt that is at work. @throws what the last try threw */
-export async function withinAttempt<R>(run: () => Promise<R>, patience: Patience): Promise<R> {
-  const { isWaitedFor, pauseMs, attemptMs, youngMs } = patience;
+export async function withinAttempt<R>(run: () => Promise<R>, tries: Tries): Promise<R> {
+  const { isWaitedFor, pauseMs, attemptMs, youngMs } = tries;
   for (const end = performance.now() + attemptMs; ;) {
     try {
       return await run();
@@ -25,7 +25,7 @@ export async function withinAttempt<R>(run: () => Promise<R>, patience: Patience
   }
 }
 
-const MOMENTS: Patience = {
+const MOMENTS: Tries = {
   isWaitedFor: (error) => error instanceof ApplicationFailure && error.type === 'NotYet',
   pauseMs: 100,
   attemptMs: 3_000,
