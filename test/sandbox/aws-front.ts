@@ -14,7 +14,7 @@ import { Route53Client } from '@aws-sdk/client-route-53';
 import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
 import { freePort } from '../../clients/access/free-port.ts';
-import type { FaultInput } from '../../sandbox/aws/faults.ts';
+import type { FaultInput, Faults } from '../../sandbox/aws/faults.ts';
 import type { Rule } from '../../sandbox/aws/call.ts';
 import { openFront } from '../../sandbox/aws/open-front.ts';
 import type { OpenFront } from '../../sandbox/aws/open-front.ts';
@@ -127,6 +127,7 @@ export interface TestFront extends AsyncDisposable {
   readonly sts: STSClient;
   readonly route53: Route53Client;
   readonly sourceImageId: string;
+  /** One that never strikes fails the test when the front is closed: it has proven nothing. */
   fault(fault: FaultInput): Promise<void>;
   clearFaults(): Promise<void>;
   raiseQuotas(quotas: Partial<Quotas>): Promise<void>;
@@ -193,19 +194,27 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
     if (!answer.ok) throw new Error(`${method} ${path}: ${answer.status} ${await answer.text()}`);
     return answer.json();
   };
+  const idle: string[] = [];
+  const clearFaults = async () => {
+    for (const { match, effect, struck } of (await ask('GET', 'faults')) as ReturnType<Faults['list']>)
+      if (struck === 0) idle.push(`${effect.kind} of ${match.service}:${match.action}`);
+    await ask('DELETE', 'faults');
+  };
   return {
     ...{ home, url, front, machines, network, sourceImageId, ...clients },
     fault: async (fault) => void (await ask('POST', 'faults', fault)),
-    clearFaults: async () => void (await ask('DELETE', 'faults')),
+    clearFaults,
     raiseQuotas: async (quotas) => void (await ask('POST', 'quotas', quotas)),
     get: (path) => ask('GET', path),
     [Symbol.asyncDispose]: async () => {
+      await clearFaults();
       for (const client of Object.values(clients)) client.destroy();
       await front.close();
       await end(moto);
       await s3.stop();
       rmSync(home, { recursive: true, force: true });
       assert.deepEqual([...misshapen], []);
+      assert.deepEqual(idle, [], 'faults that never struck');
     },
   };
 }
