@@ -41,6 +41,8 @@ interface Case {
   readonly kind: Kind;
   readonly service: string;
   readonly action: string;
+  /** What tells its call from that of another kind. */
+  readonly params?: Readonly<Record<string, string>>;
   readonly plan: (n: number) => unknown;
 }
 
@@ -79,6 +81,9 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
     );
     known['interface'] = NetworkInterface?.NetworkInterfaceId ?? '';
     known['address'] = await make('elastic-ip', {});
+    known['natAddress'] = await make('elastic-ip', {});
+    known['natSubnet'] = await make('subnet', { ...subnet, cidr: '10.7.100.0/24' });
+    known['slotSubnet'] = await make('subnet', { ...subnet, cidr: '10.7.101.0/24' });
     const group = { vpcId, groupName: 'faults', description: 'faults' };
     known['groupId'] = await make('security-group', group);
     known['routeTableId'] = await make('route-table', { vpcId, subnetIds: [] });
@@ -136,6 +141,20 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
       userData: '',
       shutdownBehavior: 'stop',
     })),
+    ec2('nat-gateway', 'CreateNatGateway', () => ({
+      subnetId: known['natSubnet'],
+      allocationId: known['natAddress'],
+    })),
+    ec2('network-interface', 'CreateNetworkInterface', (n) => ({
+      subnetId: known['slotSubnet'],
+      privateIp: `10.7.101.${n + 10}`,
+      securityGroupIds: [known['groupId']],
+    })),
+    ec2('data-volume', 'CreateVolume', () => ({
+      availabilityZone: cloud.zoneA,
+      encrypted: true,
+      volume: { sizeGib: 8 },
+    })),
     {
       kind: 'role',
       service: 'iam',
@@ -164,6 +183,12 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
       }),
     },
     {
+      kind: 'health-check',
+      service: 'route53',
+      action: 'CreateHealthCheck',
+      plan: (n) => ({ domain: `h${n}.faults.example.com`, port: 443 }),
+    },
+    {
       kind: 'load-balancer',
       service: 'elasticloadbalancing',
       action: 'CreateLoadBalancer',
@@ -181,18 +206,29 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
       kind: 'store-document',
       service: 's3',
       action: 'PutObject',
+      params: { key: '*.json' },
       plan: (n) => ({ bucket: known['bucket'], key: `zones/faults/${n}.json`, content: { n } }),
+    },
+    {
+      kind: 'host',
+      service: 's3',
+      action: 'PutObject',
+      params: { key: '*/invitation' },
+      plan: (n) => ({
+        ...{ zone: 'zone03', id: `i-ffff00000000000${n}`, address: `192.168.0.${n}`, prefix: `host-${n}/` },
+        ...{ tokenSha256: '0'.repeat(64), expiresAt: '2100-01-01T00:00:00Z' },
+      }),
     },
   ];
 
-  for (const { kind, service, action, plan } of CASES) {
+  for (const { kind, service, action, params = {}, plan } of CASES) {
     test(`there is one ${kind} and then none when ${action}`, async (context) => {
       for (const [at, [name, faults]] of Object.entries(FAULTS).entries()) {
         await context.test(name, async () => {
           const runner = effectRunner(kind, effects[kind] as never, settings) as unknown as Runner;
           const input = { owner: someOwner(kind), plan: plan(at + 1) } as EffectInput;
           for (const effect of faults)
-            await cloud.front.fault({ match: { service, action, times: 1 }, effect });
+            await cloud.front.fault({ match: { service, action, params, times: 1 }, effect });
           const ref = await persist(runner, input);
           await sleep(LATE_MS + 100);
           const found = await untilSettled(() => runner.describe(input));
