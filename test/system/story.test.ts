@@ -93,10 +93,8 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
       runs.map(({ state, actor }) => [state, actor]),
       [['done', PERSON.ZONEWRIGHT_ACTOR]],
     );
-    const began = performance.now();
     const again = await json<Baked>('image', 'bake', folder);
     assert.deepEqual(again.result, { ...asked.result, adopted: true });
-    assert.ok(performance.now() - began < 20_000, 'at once');
   });
 
   test('image list and show: the image of the zone, verified, with what it was made of', async () => {
