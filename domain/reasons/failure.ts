@@ -13,6 +13,10 @@ interface Thrown extends Error {
   readonly headers?: unknown;
   readonly details?: unknown;
   readonly timeoutType?: string;
+  /** As Temporal's server has sent it. */
+  readonly failure?: {
+    readonly cause?: { readonly message?: string; readonly applicationFailureInfo?: unknown };
+  };
 }
 
 /** What only carries another failure and says nothing itself. */
@@ -22,7 +26,6 @@ const WRAPPERS: ReadonlySet<string> = new Set([
   'WorkflowFailedError',
   'WorkflowUpdateFailedError',
   'CancelledFailure',
-  'TimeoutFailure',
 ]);
 
 /** By Temporal's names for what took too long. */
@@ -39,7 +42,7 @@ export function reasonOf(error: unknown): string {
   const { name, message, cause, errors, timeoutType } = error as Thrown;
   const carries = WRAPPERS.has(name) || message === 'fetch failed';
   if (carries && cause instanceof Error) return reasonOf(cause);
-  if (timeoutType !== undefined) return TIMEOUTS[timeoutType] ?? message;
+  if (timeoutType !== undefined) return lastReason(error) ?? TIMEOUTS[timeoutType] ?? message;
   // Of a name with several addresses, each has refused.
   if (Array.isArray(errors) && errors.length > 0) return [...new Set(errors.map(reasonOf))].join('; ');
   return (
@@ -50,6 +53,12 @@ export function reasonOf(error: unknown): string {
     (message || name)
   );
 }
+
+/** What the attempt before said, where the deadline has ended one that was at work. The SDK gives a time-out no `cause`. */
+const lastReason = ({ timeoutType, failure }: Thrown): string | undefined =>
+  timeoutType === 'SCHEDULE_TO_CLOSE' && failure?.cause?.applicationFailureInfo
+    ? failure.cause.message
+    : undefined;
 
 /** It is of use to `aws sts decode-authorization-message` only, and longer than all the rest. */
 const ENCODED = /\s*Encoded authorization failure message: \S+/;

@@ -1,4 +1,10 @@
 /** What a person reads of a failure: each row is one that happens, and its sentence. */
+import {
+  defaultFailureConverter,
+  defaultPayloadConverter,
+  encodeTimeoutType,
+  type TimeoutType,
+} from '@temporalio/common';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { endedText } from '../../domain/reasons/ended.ts';
@@ -20,8 +26,16 @@ const grpc = (code: number, status: string, details: string) =>
   thrown('Error', `${code} ${status}: ${details}`, { code, details, metadata: {} });
 const wrapped = (name: string, cause: Error, more: object = {}) =>
   thrown(name, 'Activity task failed', { cause, ...more });
-const timeout = (timeoutType: string, cause?: Error) =>
-  thrown('TimeoutFailure', 'activity timeout', { timeoutType, ...(cause && { cause }) });
+/** As the SDK makes it of what the server sends; `last` is what an earlier attempt has said. */
+const timeout = (type: TimeoutType, last?: string) =>
+  defaultFailureConverter.failureToError(
+    {
+      message: 'activity timeout',
+      timeoutFailureInfo: { timeoutType: encodeTimeoutType(type) ?? null },
+      cause: last === undefined ? null : { message: last, applicationFailureInfo: {} },
+    },
+    defaultPayloadConverter,
+  );
 
 const FAILURES: readonly (readonly [unknown, string])[] = [
   [
@@ -94,15 +108,12 @@ const FAILURES: readonly (readonly [unknown, string])[] = [
     wrapped('ChildWorkflowFailure', wrapped('ActivityFailure', thrown('ApplicationFailure', 'no room'))),
     'no room',
   ],
-  [
-    wrapped(
-      'ActivityFailure',
-      timeout('SCHEDULE_TO_CLOSE', thrown('ApplicationFailure', 'waiting for web@3')),
-    ),
-    'waiting for web@3',
-  ],
+  [wrapped('ActivityFailure', timeout('SCHEDULE_TO_CLOSE', 'waiting for web@3')), 'waiting for web@3'],
   [wrapped('ActivityFailure', timeout('SCHEDULE_TO_START')), 'no worker has taken it up in time'],
-  [wrapped('ActivityFailure', timeout('HEARTBEAT')), 'the worker that was at it fell silent'],
+  [
+    wrapped('ActivityFailure', timeout('HEARTBEAT', 'waiting for web@3')),
+    'the worker that was at it fell silent',
+  ],
   [wrapped('ActivityFailure', timeout('START_TO_CLOSE')), 'it took longer than one attempt may'],
   [thrown('TerminatedFailure', 'the zone is gone'), 'the zone is gone'],
   ['no error at all', 'no error at all'],

@@ -81,6 +81,22 @@ async function taskFailure({ handle }: Run): Promise<string> {
   return failed?.workflowTaskFailedEventAttributes?.failure?.message ?? '';
 }
 
+test('a deadline that ends an attempt at work says what the one before has found', async () => {
+  const input = { wait: { giveUpMs: 10_000 }, onFailure: 'roll-back' } as const;
+  const run = await frame.start('ToyZone', input, (cloud) =>
+    cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 100 }),
+  );
+  await eventually(
+    async () => run.cloud.events,
+    (events) => events.includes('ended toy.settled'),
+  );
+  const held = run.cloud.hold('toy.settled');
+  const { type, message } = await failureOf(run);
+  held.release();
+  assert.equal(type, 'GaveUp');
+  assert.match(message, /^Gave up waiting for the toy to settle after .*: toy.settled: NotYet/);
+});
+
 test('a bug undoes nothing, also when a step fails beside it', async () => {
   const run = await frame.start('ToyBug', { onFailure: 'roll-back' }, (cloud) =>
     cloud.fail('vpc.create vpc', { type: 'CloudRefused' }),
