@@ -1,5 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { setTimeout as sleep } from 'node:timers/promises';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { kinds } from '../../domain/resources/index.ts';
 import { machineFolders } from '../../domain/zone/destroy.ts';
@@ -73,8 +75,9 @@ async function removeOnce(
   for (const kind of kinds.toReversed()) {
     const effect = effects[kind] as AnyEffect | undefined;
     const ofKind = items.filter((item) => item.kind === kind);
-    await Promise.all(
-      ofKind.map(async ({ leftover }) => {
+    await pMap(
+      ofKind,
+      async ({ leftover }) => {
         try {
           await effect?.remove(leftover.ref, undefined, { signal });
         } catch (error) {
@@ -82,7 +85,8 @@ async function removeOnce(
           if (!(known instanceof NotYet) && known?.type !== 'CloudRefused') throw error;
           problems.set(leftover.id, known.message);
         }
-      }),
+      },
+      SOME_AT_ONCE,
     );
   }
   return problems;

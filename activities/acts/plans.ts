@@ -1,4 +1,6 @@
 import { Context } from '@temporalio/activity';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import { planners, type Planned, type PlanMeans, type PlannerInput } from '../../domain/planners.ts';
@@ -56,7 +58,7 @@ export const planActs = (store: PlanStore, means: PlanMeans) => ({
       if (kept !== text) await mustHaveGrounds(store, operation, grounds, signal);
       return pageOf(partOfPlan(kept, part), 0);
     }
-    await Promise.all([...texts].map(([name, content]) => store.write(name, content, signal)));
+    await pMap(texts, ([name, content]) => store.write(name, content, signal), SOME_AT_ONCE);
     await store.write(groundsKey(operation), grounds, signal);
     const isFirst = await store.write(planKey(operation), text, signal);
     return pageOf(partOfPlan(isFirst ? text : await mustReadPlan(store, operation, signal), part), 0);

@@ -1,5 +1,7 @@
 /** What the zone store keeps of schedules and watches, which live in Temporal. */
 import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import { allPages } from '../../domain/pages.ts';
 import { keptScheduleSchema, SCHEDULES_FOLDER, type KeptSchedule } from '../../domain/schedules.ts';
 import { parseStored } from '../../domain/stored.ts';
@@ -33,8 +35,9 @@ export async function readSchedules(
     const page = await s3.send(command, { abortSignal: signal });
     return { items: (page.Contents ?? []).map(({ Key = '' }) => Key), next: page.NextContinuationToken };
   });
-  const all = await Promise.all(
-    keys.map(async (key) => {
+  const all = await pMap(
+    keys,
+    async (key) => {
       const object = await readObject(s3, { bucket, key }, signal);
       if (object === undefined) return [];
       const schedule = parseStored(
@@ -43,7 +46,8 @@ export async function readSchedules(
         `schedule "${key}"`,
       );
       return about.includes(schedule.zone) ? [schedule] : [];
-    }),
+    },
+    SOME_AT_ONCE,
   );
   return all.flat().toSorted((a, b) => a.id.localeCompare(b.id));
 }

@@ -1,4 +1,6 @@
 import { DeleteObjectsCommand, S3ServiceException, type S3Client } from '@aws-sdk/client-s3';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import { versionsBelow } from './objects.ts';
 
 /** As many as S3 takes in one request. */
@@ -11,7 +13,7 @@ export async function emptyFolders(
   prefixes: readonly string[],
   signal: AbortSignal,
 ): Promise<number> {
-  const found = await Promise.all(prefixes.map((prefix) => versionsBelow(s3, bucket, prefix, signal)));
+  const found = await pMap(prefixes, (prefix) => versionsBelow(s3, bucket, prefix, signal), SOME_AT_ONCE);
   await deleteVersions(s3, bucket, found.flat(), signal);
   return found.flat().length;
 }

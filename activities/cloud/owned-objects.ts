@@ -1,4 +1,6 @@
 import { HeadObjectCommand, type S3Client } from '@aws-sdk/client-s3';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import { orAbsent } from './cloud-errors.ts';
 import type { SweepScope } from './found.ts';
 import { tagsOfMetadata, versionsBelow } from './objects.ts';
@@ -25,7 +27,7 @@ export async function objectsInScope(
   const versions = (await versionsBelow(s3, bucket, prefix, signal)).filter(({ key }) => isWanted(key));
   // S3 lists the newest of each key first.
   const newest = new Map(versions.toReversed().map(({ key, versionId }) => [key, versionId]));
-  const looks = [...newest].map(async ([key, versionId]) => {
+  const look = async ([key, versionId]: readonly [string, string]) => {
     const command = new HeadObjectCommand({
       Bucket: bucket,
       Key: key,
@@ -33,6 +35,6 @@ export async function objectsInScope(
     });
     const head = await orAbsent(s3.send(command, { abortSignal: signal }));
     return { key, versionId, tags: tagsOfMetadata(head?.Metadata) };
-  });
-  return (await Promise.all(looks)).filter(({ tags }) => inScope(scope, tags));
+  };
+  return (await pMap(newest, look, SOME_AT_ONCE)).filter(({ tags }) => inScope(scope, tags));
 }

@@ -1,4 +1,6 @@
 import type { S3Client } from '@aws-sdk/client-s3';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import type { Planned, PlanMade } from '../../domain/planners.ts';
@@ -49,8 +51,8 @@ export async function mustReadPages(
   pages: number,
   signal: AbortSignal,
 ): Promise<string> {
-  const texts = Array.from({ length: pages }, (_, page) => mustReadPage(store, { ...text, page }, signal));
-  return (await Promise.all(texts)).join('');
+  const read = (page: number) => mustReadPage(store, { ...text, page }, signal);
+  return (await pMap(Array(pages).keys(), read, SOME_AT_ONCE)).join('');
 }
 
 /** The text of the plan that an operation keeps. @throws {ZonewrightError} `GateFailed` when it keeps none */

@@ -4,7 +4,10 @@ import {
   DeleteHealthCheckCommand,
   ListTagsForResourceCommand,
   paginateListHealthChecks,
+  type HealthCheck,
 } from '@aws-sdk/client-route-53';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { everything } from '../../domain/pages.ts';
 import { unlessGone } from '../cloud/cloud-errors.ts';
@@ -48,8 +51,8 @@ export function healthCheckEffect({
         Port: port,
       } as const;
       const command = new CreateHealthCheckCommand({ CallerReference: token, HealthCheckConfig });
-      const { HealthCheck } = await route53.send(command, { abortSignal: signal });
-      return { id: given(HealthCheck?.Id, 'Id') };
+      const { HealthCheck: made } = await route53.send(command, { abortSignal: signal });
+      return { id: given(made?.Id, 'Id') };
     },
 
     async complete(ref, _plan, { tags, signal }) {
@@ -66,13 +69,13 @@ export function healthCheckEffect({
       unlessGone(route53.send(new DeleteHealthCheckCommand({ HealthCheckId: id }), { abortSignal: signal })),
 
     async leftovers(scope, { signal }) {
-      const found = (await all(signal)).map(async ({ Id }) => {
+      const tagged = async ({ Id }: HealthCheck) => {
         const id = given(Id, 'Id');
         const command = new ListTagsForResourceCommand({ ResourceType, ResourceId: id });
         const { ResourceTagSet } = await route53.send(command, { abortSignal: signal });
         return { id, tags: tagsOf(ResourceTagSet?.Tags) };
-      });
-      return (await Promise.all(found))
+      };
+      return (await pMap(await all(signal), tagged, SOME_AT_ONCE))
         .filter(({ tags }) => inScope(scope, tags))
         .map(({ id, tags }) => leftoverOf({ id }, tags));
     },

@@ -7,6 +7,8 @@ import {
   RemoveRoleFromInstanceProfileCommand,
   type InstanceProfile,
 } from '@aws-sdk/client-iam';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { orAbsent, unlessGone, unlessNowhere } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
@@ -75,11 +77,13 @@ export function instanceProfileEffect({
         const page = await iam.send(command, { abortSignal: signal });
         return { items: page.InstanceProfiles ?? [], next: page.Marker };
       });
-      const tagged = await Promise.all(
-        profiles.map(async (profile) => {
+      const tagged = await pMap(
+        profiles,
+        async (profile) => {
           const found = await get(given(profile.InstanceProfileName, 'InstanceProfileName'), signal);
           return { profile, tags: tagsOf(found?.Tags) };
-        }),
+        },
+        SOME_AT_ONCE,
       );
       return tagged
         .filter(({ tags }) => inScope(scope, tags))

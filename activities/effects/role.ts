@@ -10,6 +10,8 @@ import {
   type Role,
 } from '@aws-sdk/client-iam';
 import { isDeepStrictEqual } from 'node:util';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import { ec2Principal } from '../../domain/partitions.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { orAbsent, unlessNowhere } from '../cloud/cloud-errors.ts';
@@ -102,12 +104,14 @@ export function roleEffect(
         const page = await iam.send(command, { abortSignal: signal });
         return { items: page.Roles ?? [], next: page.Marker };
       });
-      const tagged = await Promise.all(
-        roles.map(async (role) => {
+      const tagged = await pMap(
+        roles,
+        async (role) => {
           const command = new ListRoleTagsCommand({ RoleName: role.RoleName });
           const answer = await orAbsent(iam.send(command, { abortSignal: signal }));
           return { role, tags: tagsOf(answer?.Tags) };
-        }),
+        },
+        SOME_AT_ONCE,
       );
       return tagged
         .filter(({ tags }) => inScope(scope, tags))

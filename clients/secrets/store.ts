@@ -1,5 +1,7 @@
 /** Secrets in the zone store. Their values are sealed before they leave this computer, and never come back to it. */
 import { randomBytes } from 'node:crypto';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import { loadKms, type AwsClients, withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -39,11 +41,11 @@ export const readSecrets = (
 ): Promise<Readonly<Record<string, StoredSecret>>> =>
   withAws(context, async (aws) => {
     const { bucket } = context.store;
-    const found = names.map(async (name) => {
+    const read = async (name: string) => {
       const stored = await readDocument(aws, { bucket, key: secretKey(name) }, storedSecretSchema, 'secret');
       return stored === undefined ? [] : [[name, stored] as const];
-    });
-    return Object.fromEntries((await Promise.all(found)).flat());
+    };
+    return Object.fromEntries((await pMap(names, read, SOME_AT_ONCE)).flat());
   });
 
 /** Versions of these secrets; where one does not exist, those of all, so that it can be told which was meant. */

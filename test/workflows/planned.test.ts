@@ -2,6 +2,8 @@
 import { MockActivityEnvironment } from '@temporalio/testing';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { planActs } from '../../activities/acts/plans.ts';
 import type { MachineConfigInput } from '../../domain/machine-config.ts';
 import { planZone } from '../../domain/zone/plan.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
@@ -96,4 +98,28 @@ test('a plan that is asked for again, of a worker of another release, is the one
     new MockActivityEnvironment().run(release(more).activities['plan.make'], request);
   const first = await make('');
   assert.deepEqual(await make('\n'), first);
+});
+
+test('a plan for a hundred workers never asks the store more than its client has connections for', async () => {
+  let [open, most, all] = [0, 0, 0];
+  const write = async () => {
+    most = Math.max(most, ++open);
+    await setImmediate();
+    [open, all] = [open - 1, all + 1];
+    return true;
+  };
+  const store = { bucket: 'store', read: async () => undefined, write };
+  const { 'plan.make': make } = planActs(store, { userData: { node: nodeUserData }, sources: {} } as never);
+  const large = {
+    ...input,
+    spec: { ...spec, workers: spec.workers.slice(0, 1).map((pool) => ({ ...pool, count: 100 })) },
+  };
+  const request = {
+    operation: 'create-zone03.2',
+    type: 'CreateZone',
+    input: large,
+    part: ['outline'],
+  } as never;
+  await new MockActivityEnvironment().run(make, request);
+  assert.ok(all > 100 && most < 50, `${most} of ${all} at once`);
 });
