@@ -43,6 +43,7 @@ export const slowFiles: readonly string[] = [
   'test/services/hollow.test.ts',
   'test/services/strategy.test.ts',
   'test/slack/bot.test.ts',
+  'test/workers/heartbeats.test.ts',
   'test/workers/monitoring.test.ts',
   'test/workers/tracing.test.ts',
   'test/workers/version.test.ts',

@@ -8,6 +8,7 @@ const MAIN = join(import.meta.dirname, '../../workers/main.ts');
 export interface RunningWorker {
   /** All that it has written. */
   readonly log: () => string;
+  readonly signal: (name: NodeJS.Signals) => void;
   /** Tells it to end; returns its exit code. */
   readonly stop: () => Promise<number | null>;
 }
@@ -32,6 +33,7 @@ export async function startWorker(
   await ready.promise;
   return {
     log: () => log,
+    signal: (name) => void worker.kill(name),
     stop: async () => {
       worker.kill();
       const [code] = await ended;
