@@ -24,7 +24,7 @@ test('a pause of twenty seconds begins no second attempt, and an abort would be 
   await cloud.front.fault({ match, effect: { kind: 'timeout-before', holdMs: SILENT_MS } });
   const { code, stdout, stderr } = await zonewright(['op', 'clean-up', '--detach'], { env: toys.env });
   assert.equal(code, 0, stderr);
-  const handle = toys.client.workflow.getHandle(stdout.trim().replace(/\.\w+$/, ''));
+  const handle = toys.client.workflow.getHandle(stdout.trim());
   const atWork = async () => (await handle.describe()).raw.pendingActivities?.[0];
   await eventually(atWork, (one) => Boolean(one?.lastHeartbeatTime));
 
