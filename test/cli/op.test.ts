@@ -89,7 +89,7 @@ test('a question is explained, answered once, and refused afterwards', async () 
   assert.match(explained.stdout, /answer with: zonewright op decide ToyZone-\d+ <approve\|reject>/);
   assert.match(
     explained.stdout,
-    /^without an answer until \d{4}-\d\d-\d\d [\d:]{8} UTC \(in (23 h 5\d|24 h 0) min\): reject$/m,
+    /^without an answer until \d{4}-\d\d-\d\d [\d:]{8} UTC \(in (23 h 59|24 h 0) min\): reject$/m,
   );
   const wrong = await op('decide', run.id, 'maybe');
   assert.equal(wrong.code, 2);
