@@ -28,11 +28,11 @@ export interface CliRun {
 export async function runCli(args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<CliRun> {
   const began = performance.now();
   const since = (): number => (performance.now() - began) / 1000;
-  const child = spawn(
-    process.execPath,
-    [join(ROOT, 'sandbox/toolchain/bootstrap.mjs'), 'clients/cli/main.ts', ...args],
-    { cwd: ROOT, env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] },
-  );
+  const child = spawn(process.execPath, [join(ROOT, 'bin/bootstrap.mjs'), 'clients/cli/main.ts', ...args], {
+    cwd: ROOT,
+    env: { ...process.env, ...env },
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   running.add(child);
   child.once('close', () => running.delete(child));
   const lines: SaidLine[] = [];

@@ -1,7 +1,7 @@
 /** Results of all runs, one JSON line each, outside the checkout: what is measured belongs to a computer. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { cacheRoot } from '../sandbox/toolchain/cache.ts';
+import { cacheRoot } from '../toolchain/cache-folder.ts';
 import type { BenchResult } from './measurement.ts';
 
 /** Where results are kept; `ZONEWRIGHT_BENCH_RESULTS` moves them. */

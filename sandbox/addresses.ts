@@ -7,7 +7,7 @@ import { namespacesOf } from './network/destroy.ts';
 import type { SandboxAddresses } from './network/model.ts';
 import { computerLink } from './network/names.ts';
 import { readState } from './state.ts';
-import { withLock } from './toolchain/lock.ts';
+import { withLock } from '../toolchain/lock.ts';
 
 const INDEXES = 16;
 /** Which sandbox's state folder holds which index; gone after a restart of the computer, as the networks are. */

@@ -10,8 +10,8 @@ import { destroySandboxResources } from './machines/cleanup.ts';
 import { machinesFolder } from './machines/disk.ts';
 import { endProcesses, markedProcesses } from './processes.ts';
 import { readState, sandboxHome } from './state.ts';
-import { withLock } from './toolchain/lock.ts';
-import { runCommand } from './toolchain/run.ts';
+import { withLock } from '../toolchain/lock.ts';
+import { runCommand } from '../toolchain/run.ts';
 
 /** Short, since their state goes with them; Temporal alone would take ten seconds. */
 const GRACE_MS = 2_000;

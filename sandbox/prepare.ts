@@ -19,7 +19,7 @@ import {
 } from './state.ts';
 import { placeOf, workerRoles } from './worker-roles.ts';
 import { makeZoneProxyIdentity, zoneProxyFiles } from './zone-proxy-identity.ts';
-import { makeStore } from './toolchain/versitygw.ts';
+import { makeStore } from '../toolchain/versitygw.ts';
 
 const REGION = 'us-east-1';
 const ACCOUNT = '123456789012';

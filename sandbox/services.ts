@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { accepts, answers } from './probes.ts';
 import { readFrontSettings, type SandboxState } from './state.ts';
-import type { ToolName } from './toolchain/index.ts';
-import { storeArguments } from './toolchain/versitygw.ts';
+import type { ToolName } from '../toolchain/index.ts';
+import { storeArguments } from '../toolchain/versitygw.ts';
 
 const ROOT = join(import.meta.dirname, '..');
 

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { fetch } from 'undici';
 import { isAlive, residentBytes } from './processes.ts';
 import { readState, sandboxHome, type SandboxProcess, type SandboxState } from './state.ts';
-import { runCommand } from './toolchain/run.ts';
+import { runCommand } from '../toolchain/run.ts';
 
 export interface ProcessStatus extends SandboxProcess {
   readonly alive: boolean;

@@ -11,8 +11,8 @@ import { isAlive } from './processes.ts';
 import { WORKER_PROCESSES, zoneProxy } from './own-processes.ts';
 import { SERVERS, type Service, type ServiceContext } from './services.ts';
 import { readState, sandboxHome, type SandboxState, statePath, writePrivate } from './state.ts';
-import { obtainAll, outlook, type ToolName } from './toolchain/index.ts';
-import { withLock } from './toolchain/lock.ts';
+import { obtainAll, outlook, type ToolName } from '../toolchain/index.ts';
+import { withLock } from '../toolchain/lock.ts';
 
 export interface SandboxProgress {
   readonly step: string;

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { cacheRoot } from '../toolchain/cache-folder.ts';
 
 const root = join(import.meta.dirname, '..');
 
@@ -11,7 +12,7 @@ export const QUERY_GUARD = join(root, 'workflows/frame/query-guard.ts');
 const TRACING = join(root, 'workflows/frame/tracing.ts');
 
 /** Where bundles are kept: outside the checkout, named after their content. */
-const cacheFolder = (): string => join(process.env['ZONEWRIGHT_CACHE'] ?? '/var/cache/zonewright', 'bundles');
+const cacheFolder = (): string => join(cacheRoot(), 'bundles');
 
 function contentHash(interceptors: readonly string[]): string {
   const hash = createHash('sha256');

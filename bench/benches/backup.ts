@@ -5,7 +5,7 @@ import { createReadStream, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../activities/cloud/clients.ts';
 import { uploadStream } from '../../activities/cloud/upload.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { startEtcd, type TestEtcd } from '../../test/activities/etcd-fixture.ts';
 import { REGION, startS3 } from '../../test/sandbox/aws-front.ts';
 import type { Bench, BenchOptions } from '../bench.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { obtainAll } from '../../sandbox/toolchain/index.ts';
+import { obtainAll } from '../../toolchain/index.ts';
 import { READY_MS } from '../../test/services/hollow-kubelet.ts';
 import type { Bench, BenchOptions } from '../bench.ts';
 import type { Measurement } from '../measurement.ts';

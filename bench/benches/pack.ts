@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { packRecipe } from '../../clients/recipes/pack.ts';
 import { bundleAgents } from '../../clients/recipes/bundle-agents.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
-import { obtain, type ToolName } from '../../sandbox/toolchain/index.ts';
+import { obtain, type ToolName } from '../../toolchain/index.ts';
 import type { Bench } from '../bench.ts';
 import { Measurements } from '../measurement.ts';
 

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { reset } from '../../sandbox/reset.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
-import { cacheRoot } from '../../sandbox/toolchain/cache.ts';
+import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import type { Bench } from '../bench.ts';
 import { runCli } from '../cli.ts';
 import { Measurements } from '../measurement.ts';

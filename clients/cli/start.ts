@@ -10,7 +10,7 @@ import type { ExitCode } from '../../connections/errors.ts';
 import { duration, verb } from '../terminal/output.ts';
 import type { Output } from '../terminal/output.ts';
 import { runCommand } from './run.ts';
-import type { ToolName } from '../../sandbox/toolchain/index.ts';
+import type { ToolName } from '../../toolchain/index.ts';
 import { bringUp } from './sandbox.ts';
 import type { RunCommand } from './story.ts';
 
@@ -121,7 +121,7 @@ async function toolsOf(recipeFolder: string | undefined): Promise<readonly ToolN
   if (recipeFolder === undefined) return [];
   const { readYamlFile } = await import('../yaml-file.ts');
   const { recipeSources } = await import('../../domain/recipe.ts');
-  const { TOOLS } = await import('../../sandbox/toolchain/index.ts');
+  const { TOOLS } = await import('../../toolchain/index.ts');
   const { files } = recipeSources.parse(await readYamlFile(join(recipeFolder, 'recipe.yaml'), 'the recipe'));
   const named = new Set(
     files.flatMap((recipeFile) => (recipeFile?.for === undefined ? [recipeFile?.tool] : [])),

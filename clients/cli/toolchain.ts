@@ -12,7 +12,7 @@ export function addToolchainCommands(program: Command): void {
     .description('obtain tools: from a variable, PATH, the cache, their release or their registry')
     .action(
       verb(async (output, tools: string[]) => {
-        const { obtainAll, outlook } = await import('../../sandbox/toolchain/index.ts');
+        const { obtainAll, outlook } = await import('../../toolchain/index.ts');
         const onProgress = outlook((line) => output.progress(`tools: ${line}`));
         const paths = await obtainAll(await toolNames(tools), { onProgress });
         const rows = Object.entries(paths);
@@ -28,7 +28,7 @@ export function addToolchainCommands(program: Command): void {
     .description('where each tool is now')
     .action(
       verb(async (output) => {
-        const { status } = await import('../../sandbox/toolchain/index.ts');
+        const { status } = await import('../../toolchain/index.ts');
         const tools = await status();
         const rows = tools.map(({ name, version, located, problem }) => [
           name,
@@ -42,7 +42,7 @@ export function addToolchainCommands(program: Command): void {
 }
 
 async function toolNames(asked: readonly string[]) {
-  const { TOOLS } = await import('../../sandbox/toolchain/index.ts');
+  const { TOOLS } = await import('../../toolchain/index.ts');
   const known = Object.keys(TOOLS) as (keyof typeof TOOLS)[];
   const unknown = asked.find((name) => !(name in TOOLS));
   if (unknown !== undefined) {

@@ -1,5 +1,5 @@
 /** Finds what recipes ask for by name: pinned tools, and the programs that run on machines. Loaded when it is asked for. */
-import type { Progress, ToolName } from '../../sandbox/toolchain/index.ts';
+import type { Progress, ToolName } from '../../toolchain/index.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
 import type { Output } from '../terminal/output.ts';
 
@@ -7,7 +7,7 @@ const AGENTS = 'zonewright-agents';
 
 /** @returns a function that gives the path of a tool, obtained where necessary */
 export const toolResolver = (output: Output): ToolResolver => {
-  const toolchain = () => import('../../sandbox/toolchain/index.ts');
+  const toolchain = () => import('../../toolchain/index.ts');
   let onProgress: ((progress: Progress) => void) | undefined;
   const pathOf = async (name: string) => {
     if (name === AGENTS) return (await import('../recipes/bundle-agents.ts')).bundleAgents();

@@ -14,6 +14,7 @@ import { dirname, isAbsolute, join } from 'node:path';
 import { AGENTS } from '../../domain/agents.ts';
 import type { Agents } from '../../domain/machines/agent.ts';
 import { agentUnits, agentUsers } from '../../machine/agent-files.ts';
+import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { bundlePrograms, PROTOCOL } from './bundle-programs.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -46,7 +47,7 @@ export interface BundleOptions {
  */
 export async function bundleAgents(options: BundleOptions = {}): Promise<string> {
   const { programs = { ...programsOf(AGENTS), ...ASKED }, architecture = 'x86_64' } = options;
-  const cache = options.cache ?? process.env['ZONEWRIGHT_CACHE'] ?? '/var/cache/zonewright';
+  const cache = options.cache ?? cacheRoot();
   const folder = join(cache, 'agents', sourcesHash(programs, architecture));
   if (existsSync(folder)) return folder;
   const outputs = await bundlePrograms(programs, ROOT);

@@ -5,6 +5,7 @@ import { byPath, canonicalListing } from '../../domain/archive.ts';
 import { parse } from '../../domain/parse.ts';
 import { recipeSchema, recipeSources, EXTRAS, type Extra, type Recipe } from '../../domain/recipe.ts';
 import { together } from '../../domain/together.ts';
+import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { readYamlFile } from '../yaml-file.ts';
 import { FileHashes } from './hashes.ts';
 import type { ArchiveSource } from './possible.ts';
@@ -38,7 +39,7 @@ export interface PackedRecipe {
  * @throws {InvalidInput} naming what is wrong in the folder: path, value, expectation
  */
 export async function packRecipe(folder: string, options: PackOptions): Promise<PackedRecipe> {
-  const cache = options.cache ?? process.env['ZONEWRIGHT_CACHE'] ?? '/var/cache/zonewright';
+  const cache = options.cache ?? cacheRoot();
   const hashes = await FileHashes.open(cache);
   const from: SourceOptions = { folder, cache, hashes, resolveTool: options.resolveTool };
   const whole = await readRecipe(from);

@@ -1,7 +1,7 @@
 /** Chromium without a window, for pictures of pages and for tests of them. */
 import { join } from 'node:path';
 import { chromium, type Browser, type Page } from 'playwright-core';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 
 export const openBrowser = async (): Promise<Browser> =>
   chromium.launch({

@@ -14,7 +14,7 @@ import { operationFolder } from '../../domain/kept-text.ts';
 import { operations, type StartInput } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import { QUEUES } from '../../domain/queues.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import type { CleanUpResult } from '../../workflows/environment/clean-up.ts';
 import { ACCOUNT, REGION } from '../sandbox/aws-front.ts';

@@ -11,7 +11,7 @@ import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { signingRequest } from '../../agents/host/key-pairs.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 
 export interface ControlPlane {
   readonly access: Omit<ZoneAccess, 'backups'>;

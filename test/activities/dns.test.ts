@@ -12,7 +12,7 @@ import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { decodeMessage, encodeQuery } from '../../connections/dns-message.ts';
 import { valuesOfType } from '../../domain/dns.ts';
 import { namingLines } from '../../domain/zone/naming.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { inActivity, untilSettled } from './run-effect.ts';
 
 const SERVERS = ['ns-1.zonewright.test', 'ns-2.zonewright.test'];

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from '../../clients/access/free-port.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { writeCertificates } from './control-plane.ts';
 
 export interface Place {

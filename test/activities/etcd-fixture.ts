@@ -9,7 +9,7 @@ import type { Etcd3 } from 'etcd3';
 import { freePort } from '../../clients/access/free-port.ts';
 import { connectEtcd, type EtcdAccess } from '../../activities/cloud/etcd.ts';
 import type { ScratchSettings } from '../../activities/etcd/scratch.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { writeCertificates } from './control-plane.ts';
 
 export interface TestEtcd {

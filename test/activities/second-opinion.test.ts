@@ -13,7 +13,7 @@ import type { EffectInput } from '../../activities/frame/effect-types.ts';
 import { createAwsEffects } from '../../activities/index.ts';
 import { layersOf, resolveOutputs, type Refs } from '../../domain/plan.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
 import { ADMIN, end, REGION, run } from '../sandbox/aws-front.ts';
 import { startCloud } from './emulator.ts';

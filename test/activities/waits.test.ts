@@ -13,7 +13,7 @@ import type { Kind } from '../../domain/resources/index.ts';
 import { AwsError } from '../../sandbox/aws/call.ts';
 import { renderRefusal } from '../../sandbox/aws/refusal.ts';
 import { renderXml, type XmlObject } from '../../sandbox/aws/xml.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { effectRunner, someOwner } from './run-effect.ts';
 
 interface Waiters {

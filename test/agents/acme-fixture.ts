@@ -13,7 +13,7 @@ import { MachineFiles } from '../../agents/host/files.ts';
 import { ensureKey, signingRequest } from '../../agents/host/key-pairs.ts';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { DOMAIN } from './machine-fixture.ts';
 import { eventually } from './router-fixture.ts';
 

@@ -13,7 +13,7 @@ import { alertsFiles } from '../../agents/configs/alerts.ts';
 import { freePort } from '../../clients/access/free-port.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { ALERTS_PLACE } from '../../domain/machines/alerts.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { machineConfig } from './machine-fixture.ts';
 import { eventually } from './router-fixture.ts';
 import { unitCommand } from './unit-files.ts';

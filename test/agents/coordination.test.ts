@@ -25,7 +25,7 @@ import { parse } from '../../domain/parse.ts';
 import { serviceProfiles } from '../../domain/services/credentials.ts';
 import { servicesSchema } from '../../domain/services/spec.ts';
 import { parseYaml } from '../../domain/yaml.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { effectRunner, inActivity, someOwner } from '../activities/run-effect.ts';
 import { recordedService } from '../domain/recorded-service.ts';
 import { eventually } from '../workflows/frame.ts';

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { joinZone } from '../../agents/join/join.ts';
 import { JoinReport } from '../../agents/join/report.ts';
 import type { Systemd } from '../../agents/host/systemd.ts';
-import { obtainAll } from '../../sandbox/toolchain/index.ts';
+import { obtainAll } from '../../toolchain/index.ts';
 import {
   machineConfig,
   makeAuthorities,

@@ -18,7 +18,7 @@ import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { nodeName, type MachineRole } from '../../domain/pki/facts.ts';
 import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { effectRunner, someOwner } from '../activities/run-effect.ts';
 import { DOMAIN, makeRoot, machineConfig, SERVICE_CIDR } from './machine-fixture.ts';
 

@@ -13,7 +13,7 @@ import { newAccountKey, orderCertificate } from '../../agents/https/lego.ts';
 import { freePort } from '../../clients/access/free-port.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { renderFiles } from '../../sandbox/dns/zone-file.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { ADMIN, REGION, startFront } from '../sandbox/aws-front.ts';
 import { serverPair, TestAcme } from './acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from './machine-fixture.ts';

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 
 /** @returns command line that runs `haproxy`; what is unpacked lies in `folder` */
 export async function unpackHaproxy(folder: string): Promise<readonly [string, ...string[]]> {

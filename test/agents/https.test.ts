@@ -31,7 +31,7 @@ import type { Definition, PublicCertificate } from '../../domain/discovery/value
 import { CERTIFICATE_LATE, lateAt } from '../../domain/machines/monitoring.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { inActivity, someOwner } from '../activities/run-effect.ts';
 import {
   BUCKET,

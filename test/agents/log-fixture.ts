@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fetch } from 'undici';
 import { freePort } from '../../clients/access/free-port.ts';
 import { LOG_STORE_PORT, LOG_BORDER, LOGS_PORT } from '../../domain/machines/kept-logs.ts';
-import { obtain, type ToolName } from '../../sandbox/toolchain/index.ts';
+import { obtain, type ToolName } from '../../toolchain/index.ts';
 import { haproxyProgram } from './haproxy-starter.ts';
 import { eventually } from './router-fixture.ts';
 import { unitCommand } from './unit-files.ts';

@@ -13,7 +13,7 @@ import { openDiscovery } from '../../agents/discovery/client.ts';
 import { runProjector } from '../../agents/discovery/projector.ts';
 import { agentKey, definitionKey, presenceKey } from '../../domain/discovery/keys.ts';
 import { NAME_SECONDS } from '../../domain/discovery/names.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { BORDER, nodeOf, TestDiscovery, WORKERS } from './discovery-fixture.ts';
 import { eventually } from './router-fixture.ts';
 

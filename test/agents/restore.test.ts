@@ -12,7 +12,7 @@ import { JoinReport } from '../../agents/join/report.ts';
 import { mountDisks } from '../../agents/join/disks.ts';
 import { restoreEtcd } from '../../agents/join/restore.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { startEtcd, type TestEtcd } from '../activities/etcd-fixture.ts';
 import { machineConfig, makeRoot, memoryStore, nodeFacts, type MemoryStore } from './machine-fixture.ts';
 

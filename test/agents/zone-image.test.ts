@@ -14,8 +14,8 @@ import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { recipeSchema } from '../../domain/recipe.ts';
 import { parseYaml } from '../../domain/yaml.ts';
 import { SOURCE_IMAGE_LINKS } from '../../sandbox/machines/source-image-files.ts';
-import { BASE_PACKAGES } from '../../sandbox/toolchain/base-root.ts';
-import { TOOLS } from '../../sandbox/toolchain/index.ts';
+import { BASE_PACKAGES } from '../../toolchain/base-root.ts';
+import { TOOLS } from '../../toolchain/index.ts';
 import { machineConfig, nodeFacts } from './machine-fixture.ts';
 import { readVariables, UNIT_NAMES, unitCommand, unitText } from './unit-files.ts';
 

@@ -16,7 +16,7 @@ import { withAws } from '../../connections/aws.ts';
 import { boundaryArn } from '../../domain/account-names.ts';
 import { accountStack } from '../../domain/account-stack.ts';
 import { workerPolicy } from '../../domain/worker-policies.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { ADMIN, end, REGION, run } from '../sandbox/aws-front.ts';
 import { ranAs } from './in-process.ts';
 

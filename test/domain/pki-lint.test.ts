@@ -12,7 +12,7 @@ import { groupOf } from '../../domain/access.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { authorityProfiles } from '../../domain/pki/authorities.ts';
 import { ROLES } from '../../domain/pki/facts.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 
 const DOMAIN = 'zone03.prod.example.com';
 const facts = {

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
-import { obtain } from '../../sandbox/toolchain/index.ts';
-import { makeStore, storeArguments } from '../../sandbox/toolchain/versitygw.ts';
+import { obtain } from '../../toolchain/index.ts';
+import { makeStore, storeArguments } from '../../toolchain/versitygw.ts';
 
 const LOOPBACK = '127.0.0.1';
 export const BUCKET = 'prod-zones';

@@ -15,7 +15,7 @@ import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import { releaseIndex } from '../../sandbox/addresses.ts';
 import { prepare } from '../../sandbox/prepare.ts';
 import { readState } from '../../sandbox/state.ts';
-import { obtain, TOOLS } from '../../sandbox/toolchain/index.ts';
+import { obtain, TOOLS } from '../../toolchain/index.ts';
 import { HOSTS } from '../../workers/host.ts';
 
 const root = join(import.meta.dirname, '../..');

@@ -4,9 +4,9 @@ import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { haproxyProgram } from '../agents/haproxy-starter.ts';
-import { runCommand } from '../../sandbox/toolchain/run.ts';
+import { runCommand } from '../../toolchain/run.ts';
 
 const root = join(import.meta.dirname, '../..');
 const examples = join(root, 'examples/monitoring');

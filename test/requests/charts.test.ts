@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { readResources } from '../../clients/zones/initial-resources.ts';
 import { parse } from '../../domain/parse.ts';
 import { resourcesSchema } from '../../domain/zone/initial-resources.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 
 async function rendered(source: object, kubernetesVersion = '1.36.3') {
   const sources =

@@ -1,7 +1,7 @@
 /** Runs one command of a check: silent while it is good, everything it said when it is not. */
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
-import { TOOLS } from '../../sandbox/toolchain/index.ts';
+import { TOOLS } from '../../toolchain/index.ts';
 import { middleCut, stepLine } from './report.ts';
 
 export interface Step {

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { Call } from '../../sandbox/aws/call.ts';
 import { isObject, type XmlDocument, type XmlObject, type XmlValue } from '../../sandbox/aws/xml.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 
 interface Member {
   readonly shape: string;

@@ -22,8 +22,8 @@ import { PROFILES } from '../../sandbox/aws/profiles.ts';
 import type { Profile, Quotas } from '../../sandbox/aws/profiles.ts';
 import type { ExitReason, Machines, MachineSpec } from '../../sandbox/machines/model.ts';
 import type { Network, NetworkModel } from '../../sandbox/network/model.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
-import { makeStore, storeArguments } from '../../sandbox/toolchain/versitygw.ts';
+import { obtain } from '../../toolchain/index.ts';
+import { makeStore, storeArguments } from '../../toolchain/versitygw.ts';
 import { answerShapes } from './answer-shapes.ts';
 
 export const ADMIN = { accessKeyId: 'AKIASANDBOXADMIN0000', secretAccessKey: 'secret-of-the-administrator' };

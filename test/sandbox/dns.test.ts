@@ -15,7 +15,7 @@ import type { RRType } from '@aws-sdk/client-route-53';
 import { checksOf } from '../../sandbox/aws/route53/health-checks.ts';
 import { openDns } from '../../sandbox/dns/open-dns.ts';
 import type { Dns } from '../../sandbox/dns/open-dns.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { startFront, until } from './aws-front.ts';
 import type { TestFront } from './aws-front.ts';
 

@@ -20,7 +20,7 @@ import { isAlive, markedProcesses } from '../../sandbox/processes.ts';
 import { reset } from '../../sandbox/reset.ts';
 import { statePath, type SandboxState } from '../../sandbox/state.ts';
 import { status } from '../../sandbox/status.ts';
-import { runCommand } from '../../sandbox/toolchain/run.ts';
+import { runCommand } from '../../toolchain/run.ts';
 import { up } from '../../sandbox/up.ts';
 import { until } from './aws-front.ts';
 

@@ -19,8 +19,8 @@ import type {
   SandboxAddresses,
 } from '../../sandbox/network/model.ts';
 import { openNetwork } from '../../sandbox/network/network.ts';
-import { cacheRoot } from '../../sandbox/toolchain/cache.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { cacheRoot } from '../../toolchain/cache-folder.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { settings } from './network-fixture.ts';
 
 export interface TestSandbox extends AsyncDisposable {

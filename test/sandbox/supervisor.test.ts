@@ -19,7 +19,7 @@ import { reset } from '../../sandbox/reset.ts';
 import type { Service } from '../../sandbox/services.ts';
 import { readState, statePath } from '../../sandbox/state.ts';
 import { status } from '../../sandbox/status.ts';
-import { runCommand } from '../../sandbox/toolchain/run.ts';
+import { runCommand } from '../../toolchain/run.ts';
 import { up, type SandboxProgress } from '../../sandbox/up.ts';
 import { httpService } from './supervisor-services.ts';
 

@@ -14,7 +14,7 @@ import { KubernetesApi } from '../../agents/host/kubernetes.ts';
 import { runPresence } from '../../agents/presence/presence.ts';
 import { agentKey } from '../../domain/discovery/keys.ts';
 import type { WorkerNode } from '../../domain/services/placement.ts';
-import { obtain, type ToolName } from '../../sandbox/toolchain/index.ts';
+import { obtain, type ToolName } from '../../toolchain/index.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
 import { BORDER, nodeOf, TestDiscovery, WORKERS, type WorkerName } from '../agents/discovery-fixture.ts';
 import { TestBorder } from '../agents/router-fixture.ts';

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { obtainAll, TOOLS } from '../../sandbox/toolchain/index.ts';
+import { obtainAll, TOOLS } from '../../toolchain/index.ts';
 import { openDirector, type Director } from '../agents/director-fixture.ts';
 import { machineConfig } from '../agents/machine-fixture.ts';
 import { BUCKET, REGION } from '../machine/stand-ins.ts';

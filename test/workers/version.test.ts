@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { isPolled } from '../../connections/pollers.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { deploymentOptions, introduce, shallLead, versionOf } from '../../workers/version.ts';
 import { freshPerson, useTemporal, zonewright, type CliResult } from '../cli/cli.ts';
 import { eventually, quieten } from '../workflows/frame.ts';

@@ -21,7 +21,7 @@ import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
 import { zoneQueue } from '../../domain/queues.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { makeZoneProxyIdentity, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { quieten } from '../workflows/frame.ts';

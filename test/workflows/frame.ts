@@ -11,7 +11,7 @@ import type { Explanation, Progress, StepView } from '../../domain/explain.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import { kinds } from '../../domain/resources/index.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { QUERY_GUARD } from '../../workers/bundle.ts';
 import { toyBundle } from './toy-bundle.ts';
 import { ToyCloud } from './toy-cloud.ts';

@@ -8,7 +8,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { eventually, quieten } from './frame.ts';
 import { toyBundle } from './toy-bundle.ts';
 import { endSignal, stopSignal, tellSignal, toldQuery, type ToyListener } from './toys-listener.ts';

@@ -2,7 +2,7 @@ import { bundleWorkflowCode } from '@temporalio/worker';
 import { createHash } from 'node:crypto';
 import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { cacheRoot } from '../../sandbox/toolchain/cache.ts';
+import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { QUERY_GUARD } from '../../workers/bundle.ts';
 
 const root = join(import.meta.dirname, '../..');

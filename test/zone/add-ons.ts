@@ -8,7 +8,7 @@ import { RECREATABLE_ANNOTATION } from '../../domain/zone/cluster-made.ts';
 import type { ResourceSource } from '../../domain/zone/initial-resources.ts';
 import { run } from '../../sandbox/network/commands.ts';
 import { AWS_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
-import { obtain, TOOLS } from '../../sandbox/toolchain/index.ts';
+import { obtain, TOOLS } from '../../toolchain/index.ts';
 import { entering, type Machine } from '../system/machines.ts';
 import { root, until } from '../system/person.ts';
 import type { OwnZone } from './own-zone.ts';

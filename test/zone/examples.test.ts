@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { Agent, fetch } from 'undici';
 import { freePort } from '../../clients/access/free-port.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { read } from '../agents/acme-fixture.ts';
 import { Browser, type Page } from '../agents/browser.ts';
 import { good, root, until } from '../system/person.ts';

@@ -7,7 +7,7 @@ import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { NamespaceServer } from '../../sandbox/dns/child.ts';
 import { RESOLVER_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { internetName, namespacePath } from '../../sandbox/network/names.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import type { ProviderOptions } from '../activities/openid-provider.ts';
 import { serverPair } from '../agents/acme-fixture.ts';
 import { machineConfig, makeRoot } from '../agents/machine-fixture.ts';

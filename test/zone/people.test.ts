@@ -15,7 +15,7 @@ import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { signKey, strongKey } from '../../activities/pki/sign-request.ts';
 import { signSshCertificate, sshPublicKey } from '../../activities/pki/ssh-certificate.ts';
 import { loadContext } from '../../connections/contexts.ts';
-import { obtain } from '../../sandbox/toolchain/index.ts';
+import { obtain } from '../../toolchain/index.ts';
 import { inside, type Machine } from '../system/machines.ts';
 import { json, PERSON, root, run, until } from '../system/person.ts';
 import { DOMAIN, sharedZone, ZONE } from './shared-zone.ts';

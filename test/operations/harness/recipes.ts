@@ -7,7 +7,7 @@ import { findVerified } from '../../../clients/images/catalog.ts';
 import { requestBake, sendRecipe, type BakeRequest } from '../../../clients/images/request-bake.ts';
 import { bundleAgents } from '../../../clients/recipes/bundle-agents.ts';
 import { bakeId } from '../../../domain/image/bake.ts';
-import { obtain, type ToolName } from '../../../sandbox/toolchain/index.ts';
+import { obtain, type ToolName } from '../../../toolchain/index.ts';
 import type { Laboratory } from './laboratory.ts';
 import { runPhase, type Start } from './run.ts';
 

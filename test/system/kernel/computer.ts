@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { obtain } from '../../../sandbox/toolchain/index.ts';
+import { obtain } from '../../../toolchain/index.ts';
 import type { Disk } from './disk.ts';
 import { MAC } from './surroundings.ts';
 

@@ -9,7 +9,7 @@ import { bakeResultKey } from '../../../domain/archive.ts';
 import { bakeResultSchema } from '../../../domain/bake-result.ts';
 import { bakeUserData } from '../../../machine/bake-user-data.ts';
 import { run } from '../../../sandbox/network/commands.ts';
-import { obtain, type ToolName } from '../../../sandbox/toolchain/index.ts';
+import { obtain, type ToolName } from '../../../toolchain/index.ts';
 import { BUCKET, REGION } from '../../machine/stand-ins.ts';
 import type { Surroundings } from './surroundings.ts';
 

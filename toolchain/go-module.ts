@@ -1,7 +1,7 @@
 /** Builds from a Go module of ours: `go/<module>/go.mod` pins it and `go.sum` verifies all that it pulls in. */
 import { readFileSync, renameSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { cacheRoot } from './cache.ts';
+import { cacheRoot } from './cache-folder.ts';
 import { type Download, type Kitchen, type Parcel, WAITING } from './tool.ts';
 import { Turns } from './turns.ts';
 

@@ -18,9 +18,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { locateTool, obtainTool } from '../../sandbox/toolchain/engine.ts';
-import { fetchJars, parseJarList, readJarList } from '../../sandbox/toolchain/maven.ts';
-import { runCommand } from '../../sandbox/toolchain/run.ts';
+import { locateTool, obtainTool } from '../../toolchain/engine.ts';
+import { fetchJars, parseJarList, readJarList } from '../../toolchain/maven.ts';
+import { runCommand } from '../../toolchain/run.ts';
 import {
   ChecksumError,
   type Progress,
@@ -28,8 +28,8 @@ import {
   type Tool,
   ToolUnavailableError,
   WAITING,
-} from '../../sandbox/toolchain/tool.ts';
-import { toyScript, toyTool } from './toolchain-toy.ts';
+} from '../../toolchain/tool.ts';
+import { toyScript, toyTool } from './toy.ts';
 
 let folder: string;
 let journal: string;
@@ -127,7 +127,7 @@ describe('obtainTool() looks in order', () => {
 
 describe('the cache', () => {
   const start = (delayMs: number): ChildProcess =>
-    spawn(process.execPath, [join(import.meta.dirname, 'toolchain-toy.ts'), journal, String(delayMs)], {
+    spawn(process.execPath, [join(import.meta.dirname, 'toy.ts'), journal, String(delayMs)], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
   const result = async (child: ChildProcess) => {

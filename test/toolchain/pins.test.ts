@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { environmentVariable } from '../../sandbox/toolchain/engine.ts';
-import { obtain, obtainAll, status, TOOLS } from '../../sandbox/toolchain/index.ts';
-import { runCommand } from '../../sandbox/toolchain/run.ts';
-import type { Tool } from '../../sandbox/toolchain/tool.ts';
+import { environmentVariable } from '../../toolchain/engine.ts';
+import { obtain, obtainAll, status, TOOLS } from '../../toolchain/index.ts';
+import { runCommand } from '../../toolchain/run.ts';
+import type { Tool } from '../../toolchain/tool.ts';
 
-const folder = join(import.meta.dirname, '../../sandbox/toolchain');
+const folder = join(import.meta.dirname, '../../toolchain');
 const read = (...parts: string[]) => readFileSync(join(folder, ...parts), 'utf8');
 
 const parcels = new Set(

@@ -1,7 +1,7 @@
 /** Packages of the computer's own Debian; apt verifies them by the archive's signature. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { cacheRoot } from './cache.ts';
+import { cacheRoot } from './cache-folder.ts';
 import { withLock } from './lock.ts';
 import { runCommand } from './run.ts';
 import type { Kitchen } from './tool.ts';

@@ -2,8 +2,8 @@
 import { appendFileSync, chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { obtainTool } from '../../sandbox/toolchain/engine.ts';
-import type { Download, Tool } from '../../sandbox/toolchain/tool.ts';
+import { obtainTool } from '../../toolchain/engine.ts';
+import type { Download, Tool } from '../../toolchain/tool.ts';
 
 export interface ToyOptions {
   readonly downloads?: readonly Download[];

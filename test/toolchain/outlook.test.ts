@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { outlook } from '../../sandbox/toolchain/outlook.ts';
-import { type Progress, READY, WAITING } from '../../sandbox/toolchain/tool.ts';
+import { outlook } from '../../toolchain/outlook.ts';
+import { type Progress, READY, WAITING } from '../../toolchain/tool.ts';
 
 /** Two processors, a clock that is set by hand, and what was said. */
 function listen() {

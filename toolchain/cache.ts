@@ -2,10 +2,9 @@
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { identityOf, isAlive } from '../processes.ts';
+import { identityOf, isAlive } from '../sandbox/processes.ts';
+import { cacheRoot } from './cache-folder.ts';
 import { withLock } from './lock.ts';
-
-export const cacheRoot = (): string => process.env['ZONEWRIGHT_CACHE'] ?? '/var/cache/zonewright';
 
 export function parcelFolder(name: string, version: string, ingredients: readonly string[]): string {
   const hash = createHash('sha256');

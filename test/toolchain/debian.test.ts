@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { installPackages, missingPackages } from '../../sandbox/toolchain/debian.ts';
-import type { Kitchen } from '../../sandbox/toolchain/tool.ts';
+import { installPackages, missingPackages } from '../../toolchain/debian.ts';
+import type { Kitchen } from '../../toolchain/tool.ts';
 
 let folder: string;
 beforeEach(() => {

@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 
-const BOOTSTRAP = 'sandbox/toolchain/bootstrap.mjs';
+const BOOTSTRAP = 'bin/bootstrap.mjs';
 const LOCK = '{"lockfileVersion":3}';
 const stamp = createHash('sha256').update(LOCK).digest('hex');
 let clone: string;
@@ -33,7 +33,7 @@ beforeEach(() => {
   clone = mkdtempSync(join(tmpdir(), 'bootstrap-'));
   bin = inClone('bin');
   mkdirSync(bin);
-  mkdirSync(inClone('sandbox/toolchain'), { recursive: true });
+  mkdirSync(inClone('bin'), { recursive: true });
   copyFileSync(join(import.meta.dirname, '../..', BOOTSTRAP), inClone(BOOTSTRAP));
   writeFileSync(inClone('package-lock.json'), LOCK);
   fakeNpm(`echo "$@" >> ${inClone('npm-calls')}; mkdir -p ${inClone('node_modules')}`);
