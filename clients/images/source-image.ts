@@ -30,6 +30,19 @@ type Ec2 = Pick<AwsClients, 'ec2'>;
 /** An account, or what AWS calls some of them; then a name, in which `*` and `?` are wildcards. */
 const OF_OTHERS = /^(\d{12}|amazon|aws-marketplace)\/(.+)$/;
 
+/** The AWS account in which Debian publishes its cloud images. */
+const DEBIAN_ACCOUNT = '136693071363';
+const DEBIAN_ARCHITECTURES = { x86_64: 'amd64', arm64: 'arm64' } as const;
+
+/**
+ * Debian 12's official release images, in the `owner/name` form that `findSourceImage` takes. A release is named like
+ * `debian-12-amd64-20231013-1532`. The pattern includes the start of the date so that it matches neither
+ * `debian-12-amd64-daily-…` nor `debian-12-backports-amd64-…`.
+ */
+export function debianImage(architecture: keyof typeof DEBIAN_ARCHITECTURES): string {
+  return `${DEBIAN_ACCOUNT}/debian-12-${DEBIAN_ARCHITECTURES[architecture]}-20*`;
+}
+
 /**
  * The image that is meant: by its id, as `name` for one of this account, as `owner/name` for one of another. Anybody can
  * publish an image under any name, so a name alone never means a stranger's.
