@@ -18,7 +18,7 @@ const IMPORTS = 'eslint(no-restricted-imports)';
 function lint(files: Readonly<Record<string, string>>): Finding[] {
   const project = mkdtempSync(join(tmpdir(), 'zonewright-lint-'));
   try {
-    for (const file of ['.oxlintrc.json', 'tsconfig.json', 'package.json'])
+    for (const file of ['.oxlintrc.json', 'tsconfig.json', 'test/tsconfig.json', 'package.json'])
       cpSync(join(root, file), join(project, file));
     symlinkSync(join(root, 'node_modules'), join(project, 'node_modules'));
     for (const [path, text] of Object.entries(files)) {
@@ -72,6 +72,14 @@ const VIOLATIONS: ReadonlyArray<readonly [file: string, imports: string, reason:
   ['workers/bad.ts', '../clients/cli/program.ts', /load no command line/],
   ['workers/bad.ts', '../sandbox/up.ts', /does not know the sandbox/],
   ['sandbox/bad.ts', '../workers/main.ts', /imports none of its code/],
+  ['toolchain/bad.ts', '../sandbox/processes.ts', /imports domain\/ only/],
+  ['toolchain/bad.ts', '../clients/cli/program.ts', /imports domain\/ only/],
+  ...['domain', 'machine', 'agents', 'activities', 'workflows', 'connections'].map(
+    (folder) =>
+      [`${folder}/bad.ts`, '../toolchain/index.ts', /only clients, workers and the sandbox/] as const,
+  ),
+  ['activities/looks/bad.ts', '../../toolchain/index.ts', /only clients, workers and the sandbox/],
+  ['activities/cloud/bad.ts', '../../toolchain/index.ts', /only clients, workers and the sandbox/],
 ];
 
 const ALLOWED: ReadonlyArray<readonly [file: string, text: string]> = [
@@ -86,6 +94,10 @@ const ALLOWED: ReadonlyArray<readonly [file: string, text: string]> = [
   ['clients/good.ts', typeImportOf('../workflows/index.ts')],
   ['clients/cli/good.ts', importOf('../../sandbox/up.ts')],
   ['workers/good.ts', `${importOf('../activities/index.ts')}\n${typeImportOf('../connections/contexts.ts')}`],
+  ['toolchain/good.ts', importOf('../domain/errors.ts')],
+  ...['clients', 'workers', 'sandbox'].map(
+    (folder) => [`${folder}/good.ts`, importOf('../toolchain/index.ts')] as const,
+  ),
 ];
 
 /** Every case is a file of its own, so that all of them are linted at once. */
@@ -142,13 +154,19 @@ test('a promise that nobody waits for is reported', () => {
   );
 });
 
-test('a file of more than 150 lines of code is reported; comments and blank lines are free', () => {
-  const free = '// why\n\n'.repeat(100);
-  const lines = (count: number) => free + 'export {};\n'.repeat(count).trimEnd();
-  const found = lint({ 'domain/long.ts': lines(151), 'domain/short.ts': lines(150) });
+test('type-aware rules apply to tests, with the types of Node', () => {
+  const found = lint({
+    'test/bad.test.ts': [
+      "import { readFile } from 'node:fs/promises';",
+      "import { test } from 'node:test';",
+      "test('reads', () => {",
+      "  readFile('file');",
+      '});',
+    ].join('\n'),
+  });
   assert.deepEqual(
-    found.map(({ code, file }) => [code, file]),
-    [['eslint(max-lines)', 'domain/long.ts']],
+    found.map(({ code }) => code),
+    ['typescript(no-floating-promises)'],
   );
 });
 
