@@ -2,8 +2,10 @@ import {
   ActivityFailure,
   ApplicationFailure,
   CancelledFailure,
+  defaultFailureConverter,
+  defaultPayloadConverter,
+  encodeTimeoutType,
   RetryState,
-  TimeoutFailure,
   TimeoutType,
 } from '@temporalio/common';
 import { reasonOf } from '../../domain/reasons/failure.ts';
@@ -15,8 +17,18 @@ const activity = (cause: Error, state: RetryState = RetryState.TIMEOUT) =>
   new ActivityFailure('Activity task failed', 'vpc.create', '1', state, 'worker', cause);
 const application = (type: string, cause?: Error) =>
   ApplicationFailure.create({ type, message: `because of ${type}`, ...(cause ? { cause } : {}) });
-const timeout = (cause?: Error) =>
-  Object.assign(new TimeoutFailure('timed out', undefined, TimeoutType.SCHEDULE_TO_CLOSE), { cause });
+/** A time-out as the SDK decodes it from the server's message, which names the failure of the attempt before. */
+const timeout = (lastAttempt?: Error): Error =>
+  defaultFailureConverter.failureToError(
+    {
+      message: 'timed out',
+      timeoutFailureInfo: { timeoutType: encodeTimeoutType(TimeoutType.SCHEDULE_TO_CLOSE) },
+      cause: lastAttempt
+        ? defaultFailureConverter.errorToFailure(lastAttempt, defaultPayloadConverter)
+        : null,
+    },
+    defaultPayloadConverter,
+  );
 
 const CASES: ReadonlyArray<readonly [what: string, error: Error, type: string]> = [
   [
@@ -31,9 +43,9 @@ const CASES: ReadonlyArray<readonly [what: string, error: Error, type: string]> 
   ],
   ['a worker that never answered', activity(timeout()), 'CloudUnavailable'],
   [
-    'the last refusal before time ran out',
+    'an attempt that timed out, however the one before it failed',
     activity(timeout(application('ForeignResource'))),
-    'ForeignResource',
+    'CloudUnavailable',
   ],
   ['a wait that was given up', activity(application('NotYet')), 'GaveUp'],
   ['an abort', activity(new CancelledFailure('cancelled')), 'Aborted'],
@@ -58,5 +70,6 @@ test('the message of a failure is the innermost one that zonewright wrote', () =
     'because of CloudRefused',
   );
   assert.equal(reasonOf(activity(timeout())), 'it did not succeed in time');
+  assert.equal(reasonOf(activity(timeout(application('CloudRefused')))), 'because of CloudRefused');
   assert.equal(reasonOf('odd'), 'odd');
 });
