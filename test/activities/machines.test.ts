@@ -229,7 +229,10 @@ suite('effects of machines', () => {
     const associations = effectRunner('elastic-ip-association', elasticIpAssociationEffect(cloud.clients));
     const instance = effectRunner('instance', instanceEffect(cloud.clients));
     const machine = { owner: someOwner('instance'), plan };
-    const { networkInterfaceId } = await instance.create(machine);
+    const { id: instanceId, networkInterfaceId } = await instance.create(machine);
+    // EC2 refuses to associate an address with an instance that is still pending.
+    const checks = instanceLooks(cloud.clients, { pollMs: 10 });
+    await untilSettled(() => inActivity(() => checks['instance.state']({ instanceId, until: 'running' })));
     const address = { owner: someOwner('eip'), plan: {} };
     const { id: allocationId } = await addresses.create(address);
     const input = { owner: someOwner('association'), plan: { allocationId, networkInterfaceId } };

@@ -53,6 +53,8 @@ before(async () => {
   sts = await openSts(USER_ID);
   authorities = await makeAuthorities();
   process.env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] = metadata.url;
+  // The agent takes its credentials from the metadata service above.
+  delete process.env['AWS_EC2_METADATA_DISABLED'];
   process.env['AWS_ENDPOINT_URL'] = sts.url;
   process.env['AWS_ENDPOINT_URL_S3'] = store.endpoint;
 });

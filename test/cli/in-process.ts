@@ -2,6 +2,7 @@
 import { buildProgram } from '../../clients/cli/program.ts';
 import { runCommand } from '../../clients/cli/run.ts';
 import type { Document } from '../../clients/terminal/documents.ts';
+import '../aws-environment.ts';
 import type { CliResult } from './cli.ts';
 
 export interface Ran extends CliResult {

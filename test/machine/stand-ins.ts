@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { obtain } from '../../toolchain/index.ts';
 import { makeStore, storeArguments } from '../../toolchain/versitygw.ts';
+import '../aws-environment.ts';
 
 const LOOPBACK = '127.0.0.1';
 export const BUCKET = 'prod-zones';

@@ -24,6 +24,7 @@ import type { ExitReason, Machines, MachineSpec } from '../../sandbox/machines/m
 import type { Network, NetworkModel } from '../../sandbox/network/model.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { makeStore, storeArguments } from '../../toolchain/versitygw.ts';
+import '../aws-environment.ts';
 import { answerShapes } from './answer-shapes.ts';
 
 export const ADMIN = { accessKeyId: 'AKIASANDBOXADMIN0000', secretAccessKey: 'secret-of-the-administrator' };

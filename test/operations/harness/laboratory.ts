@@ -5,6 +5,7 @@ import { loadContext, type ZonewrightContext } from '../../../connections/contex
 import { endProcesses, isAlive } from '../../../sandbox/processes.ts';
 import { readState, type SandboxState } from '../../../sandbox/state.ts';
 import { up } from '../../../sandbox/up.ts';
+import '../../aws-environment.ts';
 import { Front } from './front.ts';
 
 export interface Laboratory {
