@@ -35,11 +35,16 @@ export async function connectTemporal(context: ZonewrightContext): Promise<Clien
     const workflow = isTraced() ? [(await import('./tracing.ts')).startInSpan] : [];
     return new Client({ connection, namespace, interceptors: { workflow } });
   } catch (error) {
-    throw new ClientError(EXIT.usage, `Cannot reach Temporal at "${address}" (context "${context.name}")`, {
-      cause: error,
-      expectation: 'a Temporal server at this address; "zonewright context show" says where it comes from',
-    });
+    throw unreachableTemporal(context, error);
   }
+}
+
+/** The error that clients and workers report when they cannot connect. */
+export function unreachableTemporal({ name, temporal }: ZonewrightContext, cause: unknown): ClientError {
+  return new ClientError(EXIT.usage, `Cannot reach Temporal at "${temporal.address}" (context "${name}")`, {
+    cause,
+    expectation: 'a Temporal server at this address; "zonewright context show" says where it comes from',
+  });
 }
 
 /** gRPC tries again for as long as it may; where nobody listens that is known at once. */

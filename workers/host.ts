@@ -9,7 +9,7 @@ import { keeperActs } from '../activities/acts/keeper.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { DnsLookup } from '../connections/dns-lookup.ts';
 import { connectionOf } from '../connections/roles.ts';
-import { connectionOptions, connectTemporal } from '../connections/temporal.ts';
+import { connectionOptions, connectTemporal, unreachableTemporal } from '../connections/temporal.ts';
 import { QUEUES } from '../domain/queues.ts';
 import { ZONES } from '../domain/zone/addresses.ts';
 import { workflowBundle } from './bundle.ts';
@@ -110,11 +110,21 @@ async function optionsOf(
   };
 }
 
+async function connectNatively(context: ZonewrightContext): Promise<NativeConnection> {
+  try {
+    return await NativeConnection.connect(connectionOptions(context));
+  } catch (error) {
+    // The native error is a dump of Rust structures. The client fails for the same reason and says it readably.
+    await (await connectTemporal(context)).connection.close();
+    throw unreachableTemporal(context, error);
+  }
+}
+
 /** Runs workers until the process is told to stop; what is at work then has ten seconds to end. */
 export async function runWorkers(process_: WorkerProcess): Promise<void> {
   installRuntime(process_.metrics);
   const tracing = await tracingOfWorker();
-  const connection = await NativeConnection.connect(connectionOptions(process_.context));
+  const connection = await connectNatively(process_.context);
   const common = {
     connection,
     namespace: process_.context.temporal.namespace,

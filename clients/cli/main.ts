@@ -4,11 +4,12 @@ import { mindReaders } from '../terminal/readers.ts';
 import { outputOf } from '../terminal/output.ts';
 import { buildProgram } from './program.ts';
 import { runCommand } from './run.ts';
+import { SERVER_COMMANDS } from './servers.ts';
 
-mindReaders();
 const args = process.argv.slice(2);
+const isServer = SERVER_COMMANDS.includes(args.find((arg) => !arg.startsWith('-')) ?? '');
+mindReaders();
 const program = buildProgram();
 const run = () => runCommand(program, args, outputOf({ json: args.includes('--json') }));
-process.exitCode = isTraced()
-  ? await (await import('./traced.ts')).runTraced(program, args, run)
-  : await run();
+process.exitCode =
+  isTraced() && !isServer ? await (await import('./traced.ts')).runTraced(program, args, run) : await run();

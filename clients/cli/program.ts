@@ -17,6 +17,7 @@ import { addPkiCommands } from './pki.ts';
 import { commandsOf } from './run.ts';
 import { addSandboxCommands } from './sandbox.ts';
 import { addSecretCommands } from './secret.ts';
+import { addServerCommands } from './servers.ts';
 import { addServiceCommands } from './service.ts';
 import { addSlackCommands } from './slack.ts';
 import { addScheduleCommands } from './schedule.ts';
@@ -37,6 +38,7 @@ const NOUNS = [
   addOpCommands,
   addSlackCommands,
   addScheduleCommands,
+  addServerCommands,
   addWorkersCommands,
   addMetricsCommands,
   addNotifyCommands,

@@ -1,0 +1,24 @@
+import { inspect } from 'node:util';
+import { ClientError, EXIT } from '../connections/errors.ts';
+import { InvalidInput } from '../domain/errors.ts';
+import { reasonOf } from '../domain/reasons/failure.ts';
+
+/**
+ * Ends a server process that was started as a script. Wrong flags, a wrong context and an unreachable Temporal are reported
+ * as the command line reports them. Any other error is thrown on, so that Node prints its stack.
+ */
+export function exitWithError(error: unknown): never {
+  if (!(error instanceof ClientError || error instanceof InvalidInput || isFlagError(error))) throw error;
+  const lines = [`error: ${error.message}`];
+  if (error instanceof ClientError) {
+    if (error.expectation !== undefined) lines.push(`  expected: ${error.expectation}`);
+    if (error.cause instanceof Error) lines.push(`  because: ${reasonOf(error.cause).split('\n')[0]}`);
+  }
+  if (process.env['ZONEWRIGHT_DEBUG'] === '1') lines.push(inspect(error, { depth: 8 }));
+  process.stderr.write(`${lines.join('\n')}\n`);
+  process.exit(error instanceof ClientError ? error.exitCode : EXIT.usage);
+}
+
+function isFlagError(error: unknown): error is Error {
+  return error instanceof Error && 'code' in error && String(error.code).startsWith('ERR_PARSE_ARGS_');
+}

@@ -1,0 +1,31 @@
+import { parseArgs } from 'node:util';
+import { loadContext } from '../connections/contexts.ts';
+import { ClientError, EXIT } from '../connections/errors.ts';
+import { HOSTS, runWorkers, type Host } from './host.ts';
+
+const isHost = (name: string): name is Host => (HOSTS as readonly string[]).includes(name);
+
+/**
+ * Runs a Temporal worker process until it is told to stop: `zonewright worker` and `node workers/main.ts`. Its connections
+ * come from the context (`ZONEWRIGHT_CONTEXT`).
+ *
+ * @param args `[--host workflows,aws,pki,keeper] [--take-over] [--metrics ADDRESS:PORT] [--record FILE]`
+ */
+export async function run(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      host: { type: 'string', default: HOSTS.join(',') },
+      'take-over': { type: 'boolean', default: false },
+      metrics: { type: 'string' },
+      record: { type: 'string' },
+    },
+  });
+  const hosts = values.host.split(',');
+  if (!hosts.every(isHost)) {
+    throw new ClientError(EXIT.usage, `cannot host "${values.host}": expected some of ${HOSTS.join(', ')}`);
+  }
+  if (values.record !== undefined) process.env['ZONEWRIGHT_RECORD'] = values.record;
+  const metrics = values.metrics ?? (process.env['ZONEWRIGHT_METRICS'] || undefined);
+  await runWorkers({ context: loadContext(), hosts, takesOver: values['take-over'], metrics });
+}
