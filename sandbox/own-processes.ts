@@ -1,13 +1,13 @@
 /** zonewright's own processes in a sandbox: workers, and what lets machines reach Temporal. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { modulePath } from '../bin/installation.ts';
 import { faster, PROFILES } from './aws/profiles.ts';
 import { accepts } from './probes.ts';
 import type { Service } from './services.ts';
 import { logFolder, readFrontSettings } from './state.ts';
 
-const ROOT = join(import.meta.dirname, '..');
-const WORKERS = join(ROOT, 'workers/main.ts');
+const WORKERS = modulePath('workers/main.ts');
 /** Workers wait as long as this AWS needs; what the user has set goes before. */
 const paceOf = (home: string) => {
   const { aws, speed } = readFrontSettings(home);
@@ -36,7 +36,7 @@ const workers: Service = {
   outlived: true,
 };
 
-const ZONE_PROXY = join(ROOT, 'workers/zone-proxy.ts');
+const ZONE_PROXY = modulePath('workers/zone-proxy.ts');
 /** All that machines reach of Temporal. */
 export const zoneProxy: Service = {
   name: 'zone-proxy',

@@ -1,11 +1,10 @@
 /** The sandbox's long-lived processes, in the order of their start. Adding one is a row here. */
 import { join } from 'node:path';
+import { modulePath } from '../bin/installation.ts';
 import { accepts, answers } from './probes.ts';
 import { readFrontSettings, type SandboxState } from './state.ts';
 import type { ToolName } from '../toolchain/index.ts';
 import { storeArguments } from '../toolchain/versitygw.ts';
-
-const ROOT = join(import.meta.dirname, '..');
 
 export interface Launch {
   readonly command: string;
@@ -74,7 +73,7 @@ const front: Service = {
   tools: ['debian-packages', 'base-root', 'coredns', 'unbound'],
   launch: ({ home, state }) => ({
     command: process.execPath,
-    args: [join(ROOT, 'sandbox/front.ts'), home],
+    args: [modulePath('sandbox/front.ts'), home],
     listens: [new URL(state.awsEndpoint).host],
   }),
   ready: ({ state }) => answers(`${state.awsEndpoint}/_sandbox/health`),

@@ -1,27 +1,25 @@
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { CODE_ROOT, installedDependencies, modulePath, modulesIn } from '../bin/installation.ts';
 import { cacheRoot } from '../toolchain/cache-folder.ts';
-
-const root = join(import.meta.dirname, '..');
+import { withPortableModuleNames } from './module-names.ts';
 
 /** Part of every bundle: without it a query may stop an operation for good. */
-export const QUERY_GUARD = join(root, 'workflows/frame/query-guard.ts');
-const TRACING = join(root, 'workflows/frame/tracing.ts');
+export const QUERY_GUARD = modulePath('workflows/frame/query-guard.ts');
+const TRACING = modulePath('workflows/frame/tracing.ts');
+const BUNDLERS = ['workers/bundle.ts', 'workers/module-names.ts', 'bin/installation.ts'];
 
 /** Where bundles are kept: outside the checkout, named after their content. */
 const cacheFolder = (): string => join(cacheRoot(), 'bundles');
 
 function contentHash(interceptors: readonly string[]): string {
-  const hash = createHash('sha256');
-  for (const file of [
-    ...globSync('{workflows,domain,machine}/**/*.ts', { cwd: root }),
-    'package-lock.json',
-    ...interceptors,
-  ].toSorted()) {
-    hash.update(file).update(readFileSync(join(root, file)));
+  const hash = createHash('sha256').update(installedDependencies().join());
+  const files = [...modulesIn(['workflows', 'domain', 'machine']), ...BUNDLERS, ...interceptors];
+  for (const file of files.toSorted()) {
+    hash.update(file).update(readFileSync(modulePath(file)));
   }
   return hash.digest('hex').slice(0, 32);
 }
@@ -40,9 +38,9 @@ export async function workflowBundle(
 ): Promise<{ readonly codePath: string }> {
   const codePath = pathOf(interceptors);
   if (existsSync(codePath)) return { codePath };
-  // Names of modules in it begin where it is built: the same code is the same bundle, from wherever it was asked for.
+  // The bundler reads settings from its working directory, so that must not be the caller's.
   const { stdout } = await promisify(execFile)(process.execPath, [import.meta.filename, ...interceptors], {
-    cwd: root,
+    cwd: CODE_ROOT,
   });
   return { codePath: stdout.trim() };
 }
@@ -52,8 +50,9 @@ async function build(interceptors: readonly string[]): Promise<string> {
   if (existsSync(codePath)) return codePath;
   const { bundleWorkflowCode } = await import('@temporalio/worker');
   const { code } = await bundleWorkflowCode({
-    workflowsPath: join(root, 'workflows/index.ts'),
-    workflowInterceptorModules: [QUERY_GUARD, TRACING, ...interceptors.map((path) => join(root, path))],
+    workflowsPath: modulePath('workflows/index.ts'),
+    workflowInterceptorModules: [QUERY_GUARD, TRACING, ...interceptors.map(modulePath)],
+    webpackConfigHook: withPortableModuleNames,
     logger: { ...quiet, error: (message: string) => process.stderr.write(`${message}\n`) },
   });
   mkdirSync(cacheFolder(), { recursive: true });

@@ -1,6 +1,6 @@
 /** `zonewright completion <shell>`: a script by which the shell asks this command what may come next. */
-import { join } from 'node:path';
 import { Argument, type Command } from 'commander';
+import { modulePath } from '../../bin/installation.ts';
 import { verb } from '../terminal/output.ts';
 import { offersFor, type Offer } from './offers.ts';
 
@@ -44,10 +44,10 @@ export function addCompletionCommand(program: Command): void {
 
 const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
-/** This very checkout, without the launcher: that may install packages first, and nobody waits for those at a prompt. */
+/** Calls this installation directly: the launcher may download Node first, which is too slow for a prompt. */
 function askAs(shell: keyof typeof SHELLS): string {
   const cache = process.env['NODE_COMPILE_CACHE'];
-  const program = [process.execPath, join(import.meta.dirname, 'main.ts'), 'completion', shell];
+  const program = [process.execPath, modulePath('clients/cli/main.ts'), 'completion', shell];
   return ['env', ...(cache === undefined ? [] : [`NODE_COMPILE_CACHE=${cache}`]), ...program]
     .map(quoted)
     .join(' ');

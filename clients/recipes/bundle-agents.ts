@@ -2,7 +2,6 @@ import { createHash, randomUUID } from 'node:crypto';
 import {
   copyFileSync,
   existsSync,
-  globSync,
   mkdirSync,
   readFileSync,
   renameSync,
@@ -10,15 +9,15 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, isAbsolute, join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { CODE_ROOT, installedDependencies, modulePath, modulesIn } from '../../bin/installation.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import type { Agents } from '../../domain/machines/agent.ts';
 import { agentUnits, agentUsers } from '../../machine/agent-files.ts';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { bundlePrograms, PROTOCOL } from './bundle-programs.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
-const BUNDLERS = [import.meta.filename, join(import.meta.dirname, 'bundle-programs.ts')];
+const BUNDLERS = ['clients/recipes/bundle-agents.ts', 'clients/recipes/bundle-programs.ts'];
 
 /** Programs that run on machines: name of the program and the module it begins in. */
 export const programsOf = (agents: Agents): Readonly<Record<string, string>> =>
@@ -50,7 +49,7 @@ export async function bundleAgents(options: BundleOptions = {}): Promise<string>
   const cache = options.cache ?? cacheRoot();
   const folder = join(cache, 'agents', sourcesHash(programs, architecture));
   if (existsSync(folder)) return folder;
-  const outputs = await bundlePrograms(programs, ROOT);
+  const outputs = await bundlePrograms(programs);
   const partial = `${folder}.${randomUUID()}.partial`;
   rmSync(partial, { recursive: true, force: true });
   mkdirSync(partial, { recursive: true });
@@ -71,21 +70,21 @@ const unitFiles = (): readonly { readonly name: string; readonly contents: strin
 
 /** Of everything that can be bundled: looking at it takes no time, bundling takes seconds. */
 function sourcesHash(programs: Readonly<Record<string, string>>, architecture: string): string {
-  const own = globSync('{agents,activities,domain,machine,workers}/**/*.ts', { cwd: ROOT }).toSorted();
-  const files = [...own, ...Object.values(programs), ...BUNDLERS, 'package-lock.json'];
-  const hash = createHash('sha256').update(JSON.stringify([architecture, programs]));
+  const own = modulesIn(['agents', 'activities', 'connections', 'domain', 'machine', 'workers']);
+  const files = [...own, ...Object.values(programs), ...BUNDLERS];
+  const hash = createHash('sha256').update(JSON.stringify([architecture, programs, installedDependencies()]));
   for (const file of files) {
-    const text = readFileSync(isAbsolute(file) ? file : join(ROOT, file));
-    hash.update(`${file.replace(ROOT, '')}:${text.length}:`).update(text);
+    const text = readFileSync(modulePath(file));
+    hash.update(`${file.replace(CODE_ROOT, '')}:${text.length}:`).update(text);
   }
   return hash.digest('hex').slice(0, 16);
 }
 
 /** Files that programs load while they run: path in the folder, and where it is now. */
 function copiedFiles(architecture: keyof typeof TARGETS): readonly (readonly [to: string, from: string])[] {
-  const worker = createRequire(join(ROOT, 'package.json')).resolve('@temporalio/worker');
+  const worker = createRequire(import.meta.url).resolve('@temporalio/worker');
   const bridge = createRequire(worker).resolve('@temporalio/core-bridge');
-  const etcd = createRequire(join(ROOT, 'package.json')).resolve('etcd3');
+  const etcd = createRequire(import.meta.url).resolve('etcd3');
   // The bridge's path is relative to the module that loads it, which is now the bundle.
   const native = join('releases', TARGETS[architecture], 'index.node');
   return [

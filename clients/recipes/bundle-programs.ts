@@ -1,22 +1,19 @@
 /** Makes of each program one file that needs nothing but Node, and what it loads while it runs. */
 import { readFileSync } from 'node:fs';
-import { isAbsolute, join } from 'node:path';
 import { build, type Plugin } from 'esbuild';
+import { CODE_ROOT, modulePath } from '../../bin/installation.ts';
 
 /** Folder beside the programs that holds what etcd speaks. */
 export const PROTOCOL = 'etcd-protocol';
 
-/** @param programs names, and the modules that they begin in: paths in `root` or absolute ones */
+/** @param programs names, and the modules that they begin in: paths in the checkout or absolute ones */
 export async function bundlePrograms(
   programs: Readonly<Record<string, string>>,
-  root: string,
 ): Promise<readonly { readonly name: string; readonly contents: Uint8Array }[]> {
   const { outputFiles } = await build({
-    absWorkingDir: root,
-    entryPoints: Object.fromEntries(
-      Object.entries(programs).map(([name, path]) => [name, isAbsolute(path) ? path : join(root, path)]),
-    ),
-    outdir: root,
+    absWorkingDir: CODE_ROOT,
+    entryPoints: Object.fromEntries(Object.entries(programs).map(([name, path]) => [name, modulePath(path)])),
+    outdir: CODE_ROOT,
     outExtension: { '.js': '.mjs' },
     bundle: true,
     write: false,
@@ -37,7 +34,7 @@ export async function bundlePrograms(
     logLevel: 'error',
   });
   return outputFiles
-    .map(({ path, contents }) => ({ name: path.slice(root.length + 1), contents }))
+    .map(({ path, contents }) => ({ name: path.slice(CODE_ROOT.length + 1), contents }))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 

@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process';
-import { join } from 'node:path';
+import { modulePath } from '../../bin/installation.ts';
 import type { StartBalancer, TargetState } from './model.ts';
 
 /** A process in the namespace of its interface, so that routes and security groups hold for it. It ends with this one. */
 export const startBalancer: StartBalancer = (namespace) => {
-  const command = [`--net=${namespace}`, process.execPath, join(import.meta.dirname, 'node.ts')];
+  const command = [`--net=${namespace}`, process.execPath, modulePath('sandbox/balancer/node.ts')];
   const child = spawn('nsenter', command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
   let states: Readonly<Record<string, TargetState>> = {};
   child.on('message', (told: typeof states) => (states = told));

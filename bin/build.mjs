@@ -1,0 +1,76 @@
+/**
+ * Builds `dist/`, the content of the npm package: the source folders with every `.ts` file compiled to `.js` and every other
+ * file copied with its mode. npm runs this as `prepare`, so it has to work on Node 20.
+ */
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { ROOT, runLauncher } from './launcher.mjs';
+import { hasPackages, installPackages } from './packages.mjs';
+
+const DIST = join(ROOT, 'dist');
+const CODE_FOLDERS = [
+  'activities',
+  'agents',
+  'clients',
+  'connections',
+  'domain',
+  'machine',
+  'sandbox',
+  'toolchain',
+  'workers',
+  'workflows',
+];
+/** A relative import of a `.ts` file, as esbuild prints it. */
+const TYPESCRIPT_IMPORT = /(\bfrom |\bimport |\bimport\(\s*)"(\.\.?\/[^"]+)\.ts"/g;
+
+/**
+ * @param {string} folder relative to the checkout
+ * @returns {string[]} the files below it, without hidden ones such as `.env`
+ */
+function filesIn(folder) {
+  return readdirSync(join(ROOT, folder), { withFileTypes: true })
+    .filter(({ name }) => !name.startsWith('.'))
+    .flatMap((entry) => {
+      const path = `${folder}/${entry.name}`;
+      return entry.isDirectory() ? filesIn(path) : [path];
+    });
+}
+
+/** @returns {string[]} */
+function shippedFiles() {
+  return [
+    'bin/installation.ts',
+    // The shell script is shipped outside of `dist/`, as the package's `bin`.
+    ...CODE_FOLDERS.flatMap(filesIn).filter((path) => path !== 'clients/cli/zonewright'),
+    ...filesIn('examples'),
+    ...filesIn('schema').filter((path) => path.endsWith('.json')),
+  ];
+}
+
+/** @param {string} path relative to the checkout */
+async function buildFile(path) {
+  const source = join(ROOT, path);
+  const target = join(DIST, path);
+  mkdirSync(dirname(target), { recursive: true });
+  if (!path.endsWith('.ts')) return copyFileSync(source, target);
+  const { transform } = await import('esbuild');
+  const { code } = await transform(readFileSync(source, 'utf8'), {
+    loader: 'ts',
+    sourcefile: path,
+    target: 'node22.19',
+    charset: 'utf8',
+    // Keeps the same imports as Node does when it strips types.
+    tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
+  });
+  writeFileSync(target.replace(/\.ts$/, '.js'), code.replace(TYPESCRIPT_IMPORT, '$1"$2.js"'));
+}
+
+await runLauncher(async () => {
+  // `npm pack` and `npm install --global` run `prepare` without installing the dependencies first.
+  if (!hasPackages()) installPackages();
+  rmSync(DIST, { recursive: true, force: true });
+  await Promise.all(shippedFiles().map(buildFile));
+  const { name, version, type, dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  const manifest = JSON.stringify({ name, version, type, dependencies }, null, 2);
+  writeFileSync(join(DIST, 'package.json'), `${manifest}\n`);
+});

@@ -1,0 +1,181 @@
+/**
+ * What `npm pack` produces, and that it works outside of the checkout. The dependencies are links to the checkout's, so no
+ * registry is needed; test/system/installed-package.test.ts installs for real.
+ */
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { isBuiltin } from 'node:module';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { buildSync } from 'esbuild';
+import project from '../../package.json' with { type: 'json' };
+import { versionOf } from '../../workers/version.ts';
+import { freshPerson, useTemporal } from '../cli/cli.ts';
+import { CHECKOUT, copyCheckout, pack } from './checkout-copy.ts';
+
+const home = realpathSync(mkdtempSync(join(tmpdir(), 'zonewright-package-')));
+/** As `npm install` lays it out: the dependencies are next to the package. */
+const LOCAL = join(home, 'project/node_modules/zonewright');
+/** As `npm install --global` lays it out: the dependencies are inside the package. */
+const GLOBAL = join(home, 'usr/local/lib/node_modules/zonewright');
+const SOURCES = join(home, 'sources');
+const ENV = { PATH: `${dirname(process.execPath)}:${process.env['PATH']}`, HOME: home };
+let files: string[] = [];
+
+function unpack(tarball: string, folder: string, modules: string): void {
+  mkdirSync(folder, { recursive: true });
+  execFileSync('tar', ['-xzf', tarball, '-C', folder, '--strip-components=1']);
+  for (const name of Object.keys(project.dependencies)) {
+    mkdirSync(dirname(join(modules, name)), { recursive: true });
+    symlinkSync(join(CHECKOUT, 'node_modules', name), join(modules, name));
+  }
+}
+
+/** Calls a function of an installed package in a new process with that package's own cache, and returns the result. */
+function call(installed: string, module: string, expression: string): unknown {
+  const code = `const m = await import(${JSON.stringify(join(installed, 'dist', module))});
+    console.log(JSON.stringify(await m.${expression}));`;
+  const env = { ...ENV, ZONEWRIGHT_CACHE: join(installed, '../../cache') };
+  return JSON.parse(
+    execFileSync(process.execPath, ['--input-type=module', '--eval', code], {
+      cwd: home,
+      env,
+      encoding: 'utf8',
+    }),
+  );
+}
+
+before(() => {
+  const copy = join(home, 'checkout');
+  copyCheckout(copy);
+  symlinkSync(join(CHECKOUT, 'node_modules'), join(copy, 'node_modules'));
+  writeFileSync(join(copy, 'examples/.env'), 'SECRET=1\n');
+  const tarball = pack(copy, ENV);
+  unpack(tarball, LOCAL, dirname(LOCAL));
+  unpack(tarball, GLOBAL, join(GLOBAL, 'node_modules'));
+  // The package must not depend on the folder that it was built in.
+  renameSync(copy, SOURCES);
+  files = readdirSync(LOCAL, { recursive: true, encoding: 'utf8' }).filter((path) =>
+    statSync(join(LOCAL, path)).isFile(),
+  );
+});
+after(() => rmSync(home, { recursive: true }));
+
+test('the package has compiled code, and no TypeScript, tests, benchmarks or hidden files', () => {
+  assert.ok(files.includes('dist/workflows/index.js'));
+  assert.deepEqual(
+    files.filter((path) => /\.ts$|\.test\.js$|^(dist\/)?(test|bench)\/|(^|\/)\./.test(path)),
+    [],
+  );
+});
+
+test('every import is a file of the package or a declared dependency, and every dependency is used', () => {
+  const modules = files.filter((path) => /\.m?js$/.test(path));
+  // Fails on a relative import that does not resolve.
+  const { metafile } = buildSync({
+    absWorkingDir: LOCAL,
+    entryPoints: modules,
+    outdir: 'unused',
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    packages: 'external',
+    metafile: true,
+    write: false,
+  });
+  const imported = Object.values(metafile.inputs)
+    .flatMap(({ imports }) => imports.filter(({ external }) => external).map(({ path }) => path))
+    .filter((path) => !isBuiltin(path))
+    .map((path) => path.split('/', path.startsWith('@') ? 2 : 1).join('/'));
+  // These two are loaded with `createRequire`, which esbuild does not follow.
+  const required = ['@aws-sdk/client-iam', '@aws-sdk/client-kms'];
+  assert.deepEqual(
+    [...new Set([...imported, ...required])].toSorted(),
+    Object.keys(project.dependencies).toSorted(),
+  );
+});
+
+test('assets lie beside the compiled code, with the same content and executable bits', () => {
+  const patterns = ['examples/**', 'toolchain/**', 'sandbox/**', 'clients/*.yaml', 'schema/*.json'];
+  const assets = globSync(patterns, { cwd: SOURCES }).filter(
+    (path) => !path.endsWith('.ts') && statSync(join(SOURCES, path)).isFile(),
+  );
+  const describe = (file: string): object => ({
+    text: readFileSync(file, 'utf8'),
+    isExecutable: (statSync(file).mode & 0o100) !== 0,
+  });
+  for (const path of assets)
+    assert.deepEqual(describe(join(LOCAL, 'dist', path)), describe(join(SOURCES, path)), path);
+  assert.ok(assets.includes('examples/images/zone/recipe.yaml'));
+  assert.ok(statSync(join(LOCAL, 'dist/examples/images/zone/files/container-runtime')).mode & 0o100);
+});
+
+test('no compiled module builds the path of a TypeScript file, except through modulePath', () => {
+  for (const path of files.filter((file) => file.endsWith('.js'))) {
+    const code = readFileSync(join(LOCAL, path), 'utf8');
+    assert.doesNotMatch(code, /\b(join|resolve|URL|globSync|import)\([^()]*\.ts["`]/, path);
+    for (const [, source = ''] of code.matchAll(/\bmodulePath\("([^"]+)\.ts"\)/g)) {
+      assert.ok(files.includes(`dist/${source}.js`), `${path} names ${source}.ts`);
+    }
+  }
+});
+
+test('the command runs, and its completion script calls a file of the package', () => {
+  const zonewright = (...args: string[]): string =>
+    execFileSync(join(LOCAL, project.bin.zonewright), args, { cwd: home, env: ENV, encoding: 'utf8' });
+  assert.equal(zonewright('--version'), `${project.version}\n`);
+  assert.ok(zonewright('completion', 'bash').includes(`'${LOCAL}/dist/clients/cli/main.js'`));
+});
+
+test('the compiled worker loads, and gets as far as connecting to Temporal', (t) => {
+  const { env } = freshPerson(t);
+  useTemporal(env, '127.0.0.1:1');
+  const { status, stderr } = spawnSync(join(GLOBAL, project.bin.zonewright), ['worker'], {
+    cwd: home,
+    env: { ...ENV, ...env },
+    encoding: 'utf8',
+  });
+  assert.match(stderr, /^error: Cannot reach Temporal at "127.0.0.1:1"/);
+  assert.equal(status, 2);
+});
+
+test('the workflow bundle is built from the package, and has the same version wherever that is installed', () => {
+  const local = call(LOCAL, 'workers/bundle.js', 'workflowBundle()') as { codePath: string };
+  const global = call(GLOBAL, 'workers/bundle.js', 'workflowBundle()') as { codePath: string };
+  assert.notEqual(local.codePath, global.codePath);
+  assert.match(readFileSync(local.codePath, 'utf8'), /\bCreateZone\b/);
+  assert.equal(versionOf(local), versionOf(global));
+});
+
+test('the agents are bundled from the package, and run on nothing but Node', () => {
+  const folder = call(LOCAL, 'clients/recipes/bundle-agents.js', 'bundleAgents()') as string;
+  assert.ok(existsSync(join(folder, 'releases/x86_64-unknown-linux-gnu/index.node')));
+  // It ends at its configuration file, which only a zone's machines have.
+  const { status, stdout, stderr } = spawnSync(process.execPath, [join(folder, 'zone-worker.mjs')], {
+    cwd: '/',
+    env: { AWS_EC2_METADATA_SERVICE_ENDPOINT: 'http://127.0.0.1:2' },
+    encoding: 'utf8',
+  });
+  assert.equal(status, 1);
+  assert.match(stdout + stderr, /ENOENT.*machine\.json/);
+});
+
+test('the lock file names no registry', () => {
+  assert.doesNotMatch(readFileSync(join(CHECKOUT, 'package-lock.json'), 'utf8'), /"resolved":/);
+});
