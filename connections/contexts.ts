@@ -32,6 +32,8 @@ export const configHome = (): string =>
   join(process.env['XDG_CONFIG_HOME'] ?? join(homedir(), '.config'), 'zonewright');
 
 const contextsFolder = (): string => join(configHome(), 'contexts');
+/** The file of the context with this name, whether or not it exists. */
+export const contextPath = (name: string): string => join(contextsFolder(), `${name}.yaml`);
 const currentFile = (): string => join(configHome(), 'current-context');
 const sandboxFile = (): string => sandboxContextFile(sandboxHomeIn(process.env));
 const sandboxIsUp = (): boolean => existsSync(sandboxFile());
@@ -76,7 +78,7 @@ export function loadContext(name: string | undefined = currentContextName()): Zo
       EXIT.usage,
       'Cannot tell which context to use: none is chosen and no sandbox is up',
       {
-        expectation: '"zonewright sandbox up", or a context file and "zonewright context use <name>"',
+        expectation: '"zonewright sandbox up", or "zonewright init" and "zonewright context use <name>"',
       },
     );
   }
@@ -93,7 +95,7 @@ function sandboxContext(): ZonewrightContext {
 }
 
 function fileContext(name: string): ZonewrightContext {
-  const path = join(contextsFolder(), `${name}.yaml`);
+  const path = contextPath(name);
   if (!/^[\w.-]+$/.test(name) || !existsSync(path)) {
     const known = contextNames();
     throw new ClientError(EXIT.usage, `Cannot use context "${name}": there is none of this name`, {

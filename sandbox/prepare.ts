@@ -10,6 +10,7 @@ import type { ProfileName } from './aws/profiles.ts';
 import { addressesOf, choosePorts, reserveIndex } from './addresses.ts';
 import { raiseKernelLimits } from './kernel-limits.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from './network/model.ts';
+import { SANDBOX_ENVIRONMENT } from './settings.ts';
 import {
   type FrontSettings,
   frontSettingsPath,
@@ -21,7 +22,6 @@ import { placeOf, workerRoles } from './worker-roles.ts';
 import { makeZoneProxyIdentity, zoneProxyFiles } from './zone-proxy-identity.ts';
 import { makeStore } from '../toolchain/versitygw.ts';
 
-const REGION = 'us-east-1';
 const ACCOUNT = '123456789012';
 const LOOPBACK = '127.0.0.1';
 
@@ -58,18 +58,18 @@ export async function prepare(home: string, { basePort, aws = 'usual', speed = 1
     id: randomUUID(),
     startedAt: new Date().toISOString(),
     addresses,
-    region: REGION,
+    region: SANDBOX_ENVIRONMENT.region,
     accountId: ACCOUNT,
     awsEndpoint: `http://${addresses.computer}:${ports.aws}`,
     temporalAddress: `${LOOPBACK}:${ports.temporal}`,
     zoneProxy: `${addresses.computer}:${ports.zoneProxy}`,
     temporalUi: `http://${LOOPBACK}:${ports.temporalUi}`,
     workerMetrics: `${LOOPBACK}:${ports.workerMetrics}`,
-    namespace: 'dev',
+    namespace: SANDBOX_ENVIRONMENT.name,
     accessKeyId: accessKey(),
     secretAccessKey: secretKey(),
     bucket: 'zonewright-dev',
-    environmentDomain: 'dev.zonewright.test',
+    environmentDomain: SANDBOX_ENVIRONMENT.domain,
     sourceImageName: 'zonewright-source-debian-12',
     processes: [],
   };

@@ -15,7 +15,7 @@ export function addContextCommands(program: Command): void {
         const current = currentContextName();
         const contexts = contextNames().map((name) => ({ name, current: name === current }));
         const rows = contexts.map(({ name, current: is }) => [is ? '*' : '', name]);
-        const none = `No context yet: put one into "${configHome()}/contexts", or run "zonewright sandbox up"`;
+        const none = `No context yet: run "zonewright init" or "zonewright sandbox up", or put one into "${configHome()}/contexts"`;
         output.result({ format: 'contexts/1', contexts }, rows.length > 0 ? table(['', 'name'], rows) : none);
       }),
     );

@@ -23,6 +23,7 @@ import type { OperationFailure } from '../operations/outcome.ts';
 import type { OperationRecord } from '../operations/records.ts';
 import type { ScheduleDetails, ScheduleSummary } from '../../domain/schedules.ts';
 import type { MachinesSeen, ZoneOverview } from '../overview/zone.ts';
+import type { Project } from '../project/create-project.ts';
 import type { ServiceSummary } from '../services/summary.ts';
 import type { AccountDocuments } from './account-documents.ts';
 import type { FailureReport } from './failure-report.ts';
@@ -159,6 +160,9 @@ export interface Documents extends AccountDocuments, CertificateDocuments {
   'versions/1': { readonly versions: readonly WorkerVersion[] };
   /** `workers promote` */
   'promoted/1': { readonly version: string };
+
+  /** `init`: the files of the new project. */
+  'project/1': Project;
 
   /** `context list` */
   'contexts/1': { readonly contexts: readonly { readonly name: string; readonly current: boolean }[] };

@@ -53,7 +53,7 @@ suite('a command without what it must have', () => {
 });
 
 /** Commands that need no context, or begin with a file. */
-const AT_HOME = /^(help|completion|start|slack|sandbox|toolchain|context (list|use))/;
+const AT_HOME = /^(help|completion|init|start|slack|sandbox|toolchain|context (list|use))/;
 
 test('a command without a context says so, before it does anything', async (t) => {
   const { env } = freshPerson(t);

@@ -1,0 +1,149 @@
+/** Writes a new project: a zone file, a services file and, for AWS, a context. It writes all of them or none, and overwrites nothing. */
+import { lstatSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { contextPath, loadContext } from '../../connections/contexts.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { contextSchema } from '../../domain/context.ts';
+import { parse } from '../../domain/parse.ts';
+import { parseYaml } from '../../domain/yaml.ts';
+import { zoneDomain, zoneName, zoneSpecSchema } from '../../domain/zone/spec.ts';
+import {
+  CONTEXT_OPTIONS,
+  flagOf,
+  projectSettings,
+  type ProjectOptions,
+  type ProjectSettings,
+  type ZoneSettings,
+} from './settings.ts';
+import { contextText, SERVICES_TEXT, zoneText } from './templates.ts';
+
+export interface Project {
+  /** Name of the context that the project belongs to. */
+  readonly context: string;
+  /** Absolute path; null for the sandbox, which brings its own context. */
+  readonly contextFile: string | null;
+  /** Absolute path. */
+  readonly zoneFile: string;
+  /** Absolute path. */
+  readonly servicesFile: string;
+  /** The files that were written. A context that already describes the environment is reused and not listed. */
+  readonly written: readonly string[];
+  /** Name of the zone that the zone file describes, e.g. `zone01`. */
+  readonly zone: string;
+  /** Domain of that zone. */
+  readonly domain: string;
+}
+
+interface NewFile {
+  readonly path: string;
+  readonly text: string;
+}
+
+const zoneFileIn = (directory: string): string => resolve(directory, 'zone.yaml');
+const servicesFileIn = (directory: string): string => resolve(directory, 'services.yml');
+
+/** @throws {ClientError} when the directory already has a zone file or a services file */
+export function checkDirectory(directory: string): void {
+  const existing = [zoneFileIn(directory), servicesFileIn(directory)].filter(exists);
+  if (existing.length === 0) return;
+  const names = existing.map((path) => `"${path}"`).join(' and ');
+  throw new ClientError(
+    EXIT.refused,
+    `Cannot create a project: ${names} already ${existing.length === 1 ? 'exists' : 'exist'}`,
+    { expectation: 'another directory, as in "zonewright init <directory>"; init never overwrites a file' },
+  );
+}
+
+/**
+ * @throws {InvalidInput} when an option is wrong
+ * @throws {ClientError} when a file exists or cannot be written
+ */
+export function createAwsProject(directory: string, options: ProjectOptions): Project {
+  const settings = projectSettings(options);
+  const contextFile = contextPath(settings.name);
+  const project = { context: settings.name, contextFile };
+  if (exists(contextFile)) {
+    checkReusable(contextFile, settings, options);
+    return createProject(directory, settings, project, []);
+  }
+  const text = contextText(settings);
+  parse(contextSchema, parseYaml(text, contextFile), 'the new context');
+  return createProject(directory, settings, project, [{ path: contextFile, text }]);
+}
+
+/** A project for a context that needs no file of its own, such as the sandbox's. */
+export function createProjectForContext(directory: string, context: string, settings: ZoneSettings): Project {
+  return createProject(directory, settings, { context, contextFile: null }, []);
+}
+
+function createProject(
+  directory: string,
+  settings: ZoneSettings,
+  context: Pick<Project, 'context' | 'contextFile'>,
+  otherFiles: readonly NewFile[],
+): Project {
+  const zoneFile = zoneFileIn(directory);
+  const servicesFile = servicesFileIn(directory);
+  const text = zoneText(settings);
+  const spec = parse(zoneSpecSchema, parseYaml(text, zoneFile), 'the new zone file');
+  checkDirectory(directory);
+  const files = [...otherFiles, { path: zoneFile, text }, { path: servicesFile, text: SERVICES_TEXT }];
+  writeAll(files);
+  return {
+    ...context,
+    zoneFile,
+    servicesFile,
+    written: files.map(({ path }) => path),
+    zone: zoneName(spec.zone),
+    domain: zoneDomain(spec),
+  };
+}
+
+/** An existing context serves a second project if it describes the same environment and contradicts no option. */
+function checkReusable(path: string, settings: ProjectSettings, options: ProjectOptions): void {
+  const { aws, environment, store, temporal, zoneProxy } = loadContext(settings.name);
+  const existing = {
+    region: aws.region,
+    domain: environment.domain,
+    bucket: store.bucket,
+    profile: aws.profile,
+    temporal: temporal.address,
+    namespace: temporal.namespace,
+    zoneProxy: zoneProxy?.address,
+  };
+  const differing = (['region', 'domain', ...CONTEXT_OPTIONS] as const).filter(
+    (option) => options[option] !== undefined && options[option] !== existing[option],
+  );
+  if (differing.length === 0) return;
+  const values = differing.map((option) => `${flagOf(option)} ${existing[option] ?? '(not set)'}`);
+  throw new ClientError(
+    EXIT.refused,
+    `Cannot create context "${settings.name}": "${path}" already exists with other settings`,
+    { expectation: `another --name, or the values that it has: ${values.join(', ')}` },
+  );
+}
+
+/** Also true for a symbolic link that points at nothing. */
+function exists(path: string): boolean {
+  try {
+    lstatSync(path);
+    return true;
+  } catch {
+    // If the path cannot be inspected, writing to it reports why.
+    return false;
+  }
+}
+
+function writeAll(files: readonly NewFile[]): void {
+  const written: string[] = [];
+  for (const { path, text } of files) {
+    try {
+      mkdirSync(dirname(path), { recursive: true });
+      writeFileSync(path, text, { flag: 'wx' });
+      written.push(path);
+    } catch (cause) {
+      for (const earlier of written) rmSync(earlier, { force: true });
+      throw new ClientError(EXIT.failed, `Cannot write "${path}"; no file was created`, { cause });
+    }
+  }
+}

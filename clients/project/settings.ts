@@ -1,0 +1,135 @@
+/** The settings of a new project: the user's options, completed with defaults and checked by the rules of the files they go into. */
+import { z } from 'zod';
+import { SANDBOX } from '../../connections/contexts.ts';
+import { contextSchema } from '../../domain/context.ts';
+import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
+import { parse } from '../../domain/parse.ts';
+import { text } from '../../domain/zone/fields.ts';
+import { zoneFileSchema } from '../../domain/zone/spec.ts';
+import { DEFAULT_KUBERNETES } from '../../domain/zone/versions.ts';
+
+/** The flags of `zonewright init` for a project on AWS. */
+export interface ProjectOptions {
+  readonly region: string;
+  readonly domain: string;
+  readonly name?: string;
+  readonly availabilityZones?: readonly string[];
+  readonly sshFrom?: readonly string[];
+  readonly bucket?: string;
+  readonly profile?: string;
+  readonly temporal?: string;
+  readonly namespace?: string;
+  readonly zoneProxy?: string;
+}
+
+export interface ZoneSettings {
+  /** Name of the environment, and of its context. */
+  readonly name: string;
+  readonly domain: string;
+  readonly region: string;
+  readonly availabilityZones: readonly string[];
+  readonly kubernetesVersion: string;
+  readonly sshFrom: readonly string[];
+}
+
+export interface ContextSettings {
+  readonly bucket: string;
+  readonly profile: string | undefined;
+  readonly temporal: string;
+  readonly namespace: string;
+  readonly zoneProxy: string;
+}
+
+export type ProjectSettings = ZoneSettings & ContextSettings;
+
+/** The options that only the context file holds. */
+export const CONTEXT_OPTIONS = ['bucket', 'profile', 'temporal', 'namespace', 'zoneProxy'] as const;
+
+/** Regions in which a new account does not have the availability zones a, b and c. */
+const ZONE_LETTERS: Readonly<Record<string, readonly string[]>> = {
+  'ap-northeast-1': ['a', 'c', 'd'],
+  'ca-central-1': ['a', 'b', 'd'],
+  'cn-north-1': ['a', 'b', 'd'],
+};
+
+export const defaultAvailabilityZones = (region: string): string[] =>
+  (ZONE_LETTERS[region] ?? ['a', 'b', 'c']).map((letter) => `${region}${letter}`);
+
+const zoneFields = zoneFileSchema.shape;
+const hostAndPort = contextSchema.shape.temporal.shape.address.refine(
+  (address) => (portOf(address) >= 1 && portOf(address) <= 65_535) || !/:\d+$/.test(address),
+  'a port from 1 to 65535',
+);
+
+const RULES = {
+  region: zoneFields.region,
+  domain: zoneFields.environment.shape.domain,
+  name: zoneFields.environment.shape.name.refine(
+    (name) => name !== SANDBOX,
+    `another name: "${SANDBOX}" is the context of the local sandbox (see --sandbox)`,
+  ),
+  availabilityZones: zoneFields.availabilityZones,
+  sshFrom: zoneFields.border.shape.sshFrom,
+  // https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html
+  bucket: text(
+    /^(?!.*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
+    'an S3 bucket name: 3 to 63 lower-case letters, digits, dots and dashes',
+  ),
+  profile: text(/^\S(.*\S)?$/, 'the name of an AWS profile'),
+  temporal: hostAndPort,
+  namespace: text(/^\S+$/, 'the name of a Temporal namespace'),
+  zoneProxy: hostAndPort,
+} as const satisfies Record<keyof ProjectOptions, z.ZodType>;
+
+export const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
+
+/** `zoneProxy` is `--zone-proxy`. */
+export const flagOf = (option: string): string =>
+  `--${option.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+
+/** What is wrong with the options that are given, each named by its flag. */
+export function optionIssues(options: Partial<ProjectOptions>): InputIssue[] {
+  return Object.entries(RULES).flatMap(([option, rule]) => {
+    const value = options[option as keyof ProjectOptions];
+    if (value === undefined) return [];
+    const flag = flagOf(option);
+    try {
+      parse(z.object({ [flag]: rule }), { [flag]: value }, flag);
+      return [];
+    } catch (error) {
+      if (error instanceof InvalidInput) return error.issues;
+      throw error;
+    }
+  });
+}
+
+/** @throws {InvalidInput} naming every flag that is wrong */
+export function checkOptions(options: Partial<ProjectOptions>): void {
+  const issues = optionIssues(options);
+  if (issues.length > 0) throw new InvalidInput('the options of "init"', issues);
+}
+
+/** @throws {InvalidInput} naming every flag that is wrong */
+export function projectSettings(options: ProjectOptions): ProjectSettings {
+  checkOptions(options);
+  const { region, domain } = options;
+  return {
+    name: options.name ?? defaultName(domain),
+    domain,
+    region,
+    availabilityZones: options.availabilityZones ?? defaultAvailabilityZones(region),
+    kubernetesVersion: DEFAULT_KUBERNETES,
+    sshFrom: options.sshFrom ?? [],
+    bucket: options.bucket ?? `zonewright-${domain.replaceAll('.', '-')}`,
+    profile: options.profile,
+    temporal: options.temporal ?? 'localhost:7233',
+    namespace: options.namespace ?? 'default',
+    zoneProxy: options.zoneProxy ?? `zone-proxy.${domain}:7234`,
+  };
+}
+
+/** `prod` for `prod.example.com`. */
+function defaultName(domain: string): string {
+  const [label = ''] = domain.split('.');
+  return RULES.name.safeParse(label).success ? label : 'main';
+}

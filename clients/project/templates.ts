@@ -1,0 +1,116 @@
+/** The text of the files that `zonewright init` writes. They are templates, not serialized objects, because they carry comments. */
+import { stringify } from 'yaml';
+import { portOf, type ProjectSettings, type ZoneSettings } from './settings.ts';
+
+/** Index of the zone in a new project. It differs from the demo's, so that both fit into one sandbox. */
+export const FIRST_ZONE = 1;
+export const FIRST_SERVICE = 'hello';
+
+/** Quoted where YAML would read the text as something else, such as the namespace `1.10`. */
+const scalar = (value: string): string => stringify(value, { lineWidth: 0 }).trimEnd();
+const list = (values: readonly string[]): string => `[${values.map(scalar).join(', ')}]`;
+
+const isLoopback = (address: string): boolean => /^(127\.[\d.]+|localhost|\[::1\]):/.test(address);
+
+export function contextText(settings: ProjectSettings): string {
+  const { name, domain, region, bucket, profile, temporal, namespace, zoneProxy } = settings;
+  return `# How the zonewright CLI and its Temporal workers reach this environment. Both read this file.
+
+temporal:
+  address: ${scalar(temporal)}
+  namespace: ${scalar(namespace)}
+  ${isLoopback(temporal) ? '# ' : ''}tls: {} # required for a server on another machine; takes caFile, certFile, keyFile
+  # ui: https://temporal.example.com # for links to operations
+
+aws:
+  region: ${scalar(region)}
+  ${profile === undefined ? '# profile: my-profile # default: the credential chain of the AWS SDK' : `profile: ${scalar(profile)}`}
+
+store:
+  bucket: ${scalar(bucket)} # zone state and backups; "zonewright aws setup" creates it
+
+environment:
+  name: ${scalar(name)}
+  domain: ${scalar(domain)}
+
+# The border (edge node) of each zone reaches Temporal through "zonewright zone-proxy".
+zoneProxy:
+  address: ${scalar(zoneProxy)} # must resolve to the proxy and be reachable from AWS
+  listen: 0.0.0.0:${portOf(zoneProxy)}
+  certFile: /etc/zonewright/zone-proxy.crt # a certificate for the name in "address"
+  keyFile: /etc/zonewright/zone-proxy.key
+  # caFile: /etc/zonewright/ca.crt # if a private CA issued the certificate
+
+# Who may use "zone tunnel", "zone ssh" and "service logs". The ARN is what "aws sts get-caller-identity" prints.
+# people:
+#   alice: { aws: 'arn:aws:iam::123456789012:user/alice', may: cluster-admin }
+`;
+}
+
+export function zoneText(settings: ZoneSettings): string {
+  const { name, domain, region, availabilityZones, kubernetesVersion, sshFrom } = settings;
+  const ssh = sshFrom.length > 0 ? `sshFrom: ${list(sshFrom)}` : '# sshFrom: [192.0.2.0/24]';
+  return `# A zone: one Kubernetes cluster with its own VPC, DNS names, certificate authorities and machines.
+# "zonewright zone plan zone.yaml" shows what it creates and what that costs.
+
+environment:
+  name: ${scalar(name)}
+  domain: ${scalar(domain)} # each zone gets a subdomain
+  index: 0 # 0 to 127: selects the environment's /19 in 172.16.0.0/12
+
+zone: ${FIRST_ZONE} # 0 to 15: selects the zone's name and its /23 in that range
+
+region: ${scalar(region)}
+availabilityZones: ${list(availabilityZones)}
+
+image:
+  recipe: builtin:zone # or a folder whose recipe.yaml says "extends: builtin:zone"
+
+kubernetes:
+  version: ${kubernetesVersion}
+  podCidr: 10.64.0.0/16 # a /24 for each worker node
+  serviceCidr: 10.96.0.0/16
+
+network:
+  nat: single # or: per-availability-zone
+
+border: # edge nodes
+  instanceType: t3.small
+  publicPorts: [80, 443]
+  ${ssh} # who may connect by SSH; "zone tunnel" and "service logs" need it
+
+director: # control-plane nodes
+  instanceType: t3.medium
+  count: 1 # 3 survive the loss of an availability zone
+
+workers:
+  - instanceType: t3.medium
+    count: 2
+`;
+}
+
+export const SERVICES_TEXT = `# The services that run in a zone. "zonewright service apply" starts them and rolls out changes.
+${FIRST_SERVICE}:
+  num_instances: 2
+  min_available: 1 # instances that stay up while a node is drained
+  public_endpoints:
+    - name: ${FIRST_SERVICE} # http://${FIRST_SERVICE}.<the zone's domain>/
+      port: 8080
+      scheme: http
+  health:
+    path: /
+  containers:
+    - name: web
+      image: zonewright.dev/busybox:1 # part of the built-in machine image; replace it with your own
+      port: 8080
+      args:
+        - sh
+        - -c
+        - |
+          mkdir -p /tmp/www
+          hostname | sed 's/^/Hello from /' > /tmp/www/index.html
+          echo 'listening on port 8080'
+          trap exit TERM
+          httpd -f -p 8080 -h /tmp/www &
+          wait
+`;
