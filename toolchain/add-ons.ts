@@ -1,11 +1,11 @@
 /** The programs of `examples/add-ons.yaml`: `charts/` as their projects have them, and `images.tar`, since tests reach no registry. */
 import { cpSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { goParcel, moduleFolder } from './go-module.ts';
+import { goPackage, moduleFolder } from './go-module.ts';
 import { debootstrap, SUITE } from './mmdebstrap.ts';
 import { installLocked, needPython, readLock } from './python.ts';
 import { saveImages } from './save-images.ts';
-import type { Parcel, Tool } from './tool.ts';
+import type { Package, Tool } from './tool.ts';
 
 const NAME = 'add-ons';
 /** Of the cloud controller, which follows that of Kubernetes. */
@@ -50,22 +50,22 @@ const CHARTS = [
 ];
 
 const built = (binaries: Record<string, string>) =>
-  goParcel({ name: NAME, version: VERSION, seconds: 900, binaries });
+  goPackage({ name: NAME, version: VERSION, seconds: 900, binaries });
 
-const parcel: Parcel = {
+const imagesAndCharts: Package = {
   ...built(PROGRAMS),
-  ingredients: async (kitchen) => [
-    ...(await built(PROGRAMS).ingredients(kitchen)),
+  cacheKey: async (context) => [
+    ...(await built(PROGRAMS).cacheKey(context)),
     ...[SUITE, ...PACKAGES, readLock(DASHBOARD), JSON.stringify(IMAGES)],
   ],
-  make: async (folder, kitchen) => {
+  make: async (folder, context, finalFolder) => {
     const root = join(folder, 'root');
-    await debootstrap('extract', PACKAGES, root, kitchen);
-    await installLocked(DASHBOARD, join(root, 'packages'), await needPython(kitchen), kitchen, PYTHON);
+    await debootstrap('extract', PACKAGES, root, context);
+    await installLocked(DASHBOARD, join(root, 'packages'), await needPython(context), context, PYTHON);
     // One by one: Go would call two of them "cmd".
     for (const [name, path] of Object.entries(PROGRAMS))
-      await built({ [name]: path }).make(join(root, 'bin'), kitchen);
-    await saveImages(folder, root, IMAGES, kitchen);
+      await built({ [name]: path }).make(join(root, 'bin'), context, finalFolder);
+    await saveImages(folder, root, IMAGES, context);
     for (const chart of CHARTS)
       cpSync(join(moduleFolder(), chart), join(folder, 'charts', basename(chart)), { recursive: true });
   },
@@ -74,6 +74,5 @@ const parcel: Parcel = {
 export const addOns: Tool = {
   name: NAME,
   version: VERSION,
-  source: { kind: 'parcel', parcel, file: 'images.tar' },
-  install: `go install ${Object.values(PROGRAMS).join(' ')}`,
+  source: { kind: 'packages', packages: [imagesAndCharts], file: 'images.tar' },
 };

@@ -1,7 +1,7 @@
-import { goParcel } from './go-module.ts';
+import { goPackage } from './go-module.ts';
 import type { Tool } from './tool.ts';
 
-const VERSION = '1.8.3';
+const VERSION = '1.8.5';
 const PROJECT = 'github.com/argoproj/argo-rollouts';
 
 /** The controller that `npm run bench -- hollow-roll` compares rolls with; nothing else needs it. */
@@ -9,14 +9,15 @@ export const argoRollouts: Tool = {
   name: 'argo-rollouts',
   version: VERSION,
   source: {
-    kind: 'parcel',
+    kind: 'packages',
     file: 'rollouts-controller',
-    parcel: goParcel({
-      name: 'argo-rollouts',
-      version: VERSION,
-      seconds: 240,
-      binaries: { 'rollouts-controller': `${PROJECT}/cmd/rollouts-controller` },
-    }),
+    packages: [
+      goPackage({
+        name: 'argo-rollouts',
+        version: VERSION,
+        seconds: 240,
+        binaries: { 'rollouts-controller': `${PROJECT}/cmd/rollouts-controller` },
+      }),
+    ],
   },
-  install: `git clone --branch v${VERSION} https://${PROJECT} && cd argo-rollouts && go install ./cmd/rollouts-controller`,
 };

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { debootstrap, SUITE } from './mmdebstrap.ts';
-import type { Parcel, Tool } from './tool.ts';
+import type { Package, Tool } from './tool.ts';
 
 /** Without python3-cffi-backend cloud-init stays unconfigured. */
 export const BASE_PACKAGES = [
@@ -37,19 +37,18 @@ export const BASE_PACKAGES = [
 
 /** A pristine root file system of these packages; apt verifies it by the archive's signature. */
 export function debianRoot(name: string, packages: readonly string[]): Tool {
-  const parcel: Parcel = {
+  const root: Package = {
     name,
     version: SUITE,
     seconds: 110,
-    downloads: [],
-    ingredients: async () => packages,
-    make: (folder, kitchen) => debootstrap('minbase', packages, join(folder, 'root.tar'), kitchen),
+    from: 'Debian',
+    cacheKey: async () => packages,
+    make: (folder, context) => debootstrap('minbase', packages, join(folder, 'root.tar'), context),
   };
   return {
     name,
     version: SUITE,
-    source: { kind: 'parcel', parcel, file: 'root.tar' },
-    install: `mmdebstrap --variant=minbase --include=${packages.join(',')} ${SUITE} root.tar`,
+    source: { kind: 'packages', packages: [root], file: 'root.tar' },
   };
 }
 

@@ -1,14 +1,14 @@
-/** The content-addressed cache: `<root>/tools/<name>/<version>-<hash of the recipe>/`. */
+/** The content-addressed cache: `<root>/tools/<name>/<version>-<hash of the cache key>/`. */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { identityOf, isAlive } from '../sandbox/processes.ts';
+import { identityOf, isAlive } from './process-identity.ts';
 import { cacheRoot } from './cache-folder.ts';
 import { withLock } from './lock.ts';
 
-export function parcelFolder(name: string, version: string, ingredients: readonly string[]): string {
+export function packageFolder(name: string, version: string, key: readonly string[]): string {
   const hash = createHash('sha256');
-  for (const ingredient of [process.arch, ...ingredients]) hash.update(`${ingredient.length}:${ingredient}`);
+  for (const part of key) hash.update(`${part.length}:${part}`);
   return join(cacheRoot(), 'tools', name, `${version}-${hash.digest('hex').slice(0, 12)}`);
 }
 

@@ -4,6 +4,5 @@ import type { Tool } from './tool.ts';
 export const chromium: Tool = {
   name: 'chromium',
   version: 'installed',
-  source: { kind: 'debian', packages: ['chromium', 'fonts-dejavu'], file: '/usr/bin/chromium', seconds: 40 },
-  install: 'apt-get install chromium fonts-dejavu',
+  source: { kind: 'apt', packages: ['chromium', 'fonts-dejavu'], file: '/usr/bin/chromium', seconds: 40 },
 };

@@ -1,4 +1,4 @@
-import { goParcel } from './go-module.ts';
+import { goPackage } from './go-module.ts';
 import type { Tool } from './tool.ts';
 
 const VERSION = '2.16.2';
@@ -9,12 +9,15 @@ export const composeSpec: Tool = {
   name: 'compose-spec',
   version: VERSION,
   source: {
-    kind: 'parcel',
+    kind: 'packages',
     file: 'compose-spec',
-    parcel: goParcel({
-      ...{ name: 'compose-spec', version: VERSION, seconds: 20 },
-      binaries: { 'compose-spec': PACKAGE },
-    }),
+    packages: [
+      goPackage({
+        name: 'compose-spec',
+        version: VERSION,
+        seconds: 20,
+        binaries: { 'compose-spec': PACKAGE },
+      }),
+    ],
   },
-  install: `go install ${PACKAGE}@v${VERSION}`,
 };

@@ -1,22 +1,23 @@
 import { join } from 'node:path';
-import { goParcel } from './go-module.ts';
+import { goPackage } from './go-module.ts';
 import { SUITE } from './mmdebstrap.ts';
-import type { Download, Parcel, Tool } from './tool.ts';
+import { releasePackage } from './release.ts';
+import type { Package, Tool } from './tool.ts';
 
 /** Debian keeps a version for the life of a suite and only mends it. */
 const VERSION = '1.6.20';
 
-const parcel: Parcel = {
+const fromBaseRoot: Package = {
   name: 'containerd',
   version: VERSION,
   seconds: 5,
-  downloads: [],
-  ingredients: async () => [SUITE],
-  make: async (folder, kitchen) => {
-    const root = await kitchen.need('base-root');
+  from: 'Debian',
+  cacheKey: async () => [SUITE],
+  make: async (folder, context) => {
+    const root = await context.need('base-root');
     const out = ['-C', folder, '--strip-components=3'];
-    await kitchen.run('tar', ['-xf', root, ...out, './usr/bin/containerd', './usr/bin/ctr']);
-    const said = await kitchen.run(join(folder, 'containerd'), ['--version']);
+    await context.run('tar', ['-xf', root, ...out, './usr/bin/containerd', './usr/bin/ctr']);
+    const said = await context.run(join(folder, 'containerd'), ['--version']);
     if (!said.includes(` ${VERSION}`))
       throw new Error(`base-root brings containerd "${said.trim()}", expected ${VERSION}`);
   },
@@ -26,42 +27,38 @@ const parcel: Parcel = {
 export const containerd: Tool = {
   name: 'containerd',
   version: VERSION,
-  source: { kind: 'parcel', parcel, file: 'containerd' },
-  install: 'apt-get install containerd',
+  source: { kind: 'packages', packages: [fromBaseRoot], file: 'containerd' },
 };
 
 const OFFICIAL = '2.3.4';
 const PACKAGE = 'github.com/containerd/containerd/v2';
 const BINARIES = ['containerd', 'containerd-shim-runc-v2', 'ctr'];
 
-const release = (processor: string, sha256: string): readonly Download[] => [
-  {
-    url: `https://github.com/containerd/containerd/releases/download/v${OFFICIAL}/containerd-${OFFICIAL}-linux-${processor}.tar.gz`,
-    sha256,
-    to: { members: Object.fromEntries(BINARIES.map((name) => [`bin/${name}`, name])) },
-  },
-];
+const SHA256: Readonly<Record<string, string>> = {
+  amd64: '9d68969855fbf676cdb8ed758e420fb048d61f984f61de3e53eddfebe484d168',
+  arm64: 'a985fbb7e18fc0362d31a055338f5d7b0e087a3e27f14c70d1c5965399a29f95',
+};
 
-/** The container runtime that images for EC2 take, with its shim beside it: for machines with a kernel of their own. */
+const release = releasePackage('official-containerd', OFFICIAL, ({ arch }) => {
+  const file = `containerd-${OFFICIAL}-linux-${arch}.tar.gz`;
+  const url = `https://github.com/containerd/containerd/releases/download/v${OFFICIAL}/${file}`;
+  const members = Object.fromEntries(BINARIES.map((name) => [`bin/${name}`, name]));
+  return [{ url, sha256: SHA256[arch] ?? { url: `${url}.sha256sum` }, to: { members } }];
+});
+
+const build = goPackage({
+  name: 'official-containerd',
+  version: OFFICIAL,
+  seconds: 370,
+  binaries: Object.fromEntries(BINARIES.map((name) => [name, `${PACKAGE}/cmd/${name}`])),
+  variables: { [`${PACKAGE}/version.Version`]: `v${OFFICIAL}` },
+  // Snapshotters for file systems that no machine of a zone has.
+  tags: ['no_btrfs', 'no_devmapper', 'no_zfs'],
+});
+
+/** The container runtime of images for EC2, with its shim beside it. Tests run it on machines with their own kernel. */
 export const officialContainerd: Tool = {
   name: 'official-containerd',
   version: OFFICIAL,
-  source: {
-    kind: 'parcel',
-    file: 'containerd',
-    parcel: goParcel({
-      name: 'official-containerd',
-      version: OFFICIAL,
-      seconds: 370,
-      downloads: {
-        x64: release('amd64', '9d68969855fbf676cdb8ed758e420fb048d61f984f61de3e53eddfebe484d168'),
-        arm64: release('arm64', 'a985fbb7e18fc0362d31a055338f5d7b0e087a3e27f14c70d1c5965399a29f95'),
-      }[process.arch as string],
-      binaries: Object.fromEntries(BINARIES.map((name) => [name, `${PACKAGE}/cmd/${name}`])),
-      variables: { [`${PACKAGE}/version.Version`]: `v${OFFICIAL}` },
-      // Snapshots on file systems that no machine of a zone has.
-      tags: ['no_btrfs', 'no_devmapper', 'no_zfs'],
-    }),
-  },
-  install: `go install ${PACKAGE}/cmd/...@v${OFFICIAL}`,
+  source: { kind: 'packages', packages: [release, build], file: 'containerd' },
 };

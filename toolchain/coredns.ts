@@ -1,18 +1,31 @@
-import { goParcel, SANDBOX } from './go-module.ts';
-import type { Download, Tool } from './tool.ts';
+import { goPackage, SANDBOX } from './go-module.ts';
+import { platformName } from './platform.ts';
+import { releasePackage } from './release.ts';
+import type { Tool } from './tool.ts';
 
 const VERSION = '1.15.0';
-const PROJECT = 'github.com/coredns/coredns';
+const SHA256: Readonly<Record<string, string>> = {
+  'linux-amd64': '2495c5b8f3fab6d0a336c397f1227b75406d86e6ec7125744a29df9e936ab8cd',
+  'linux-arm64': '73a5bf107c9791d57741ccd59ad138ab00bcd5bb3f62e2e28c999f5c047334a4',
+};
 
-const release = (processor: string, sha256: string): readonly Download[] => [
-  {
-    url: `https://${PROJECT}/releases/download/v${VERSION}/coredns_${VERSION}_linux_${processor}.tgz`,
-    sha256,
-    to: { members: { coredns: 'coredns' } },
-  },
-];
+const release = releasePackage('coredns', VERSION, (platform) => {
+  const file = `coredns_${VERSION}_${platform.os}_${platform.arch}.tgz`;
+  const url = `https://github.com/coredns/coredns/releases/download/v${VERSION}/${file}`;
+  const sha256 = SHA256[platformName(platform)] ?? { url: `${url}.sha256` };
+  return [{ url, sha256, to: { members: { coredns: 'coredns' } } }];
+});
 
-/** The name server of the sandbox's hosted zones, and of pods. Built, it has the plugins of `go/sandbox/coredns` only. */
+/** Has only the plugins that `go/sandbox/coredns` lists. */
+const build = goPackage({
+  name: 'coredns',
+  version: VERSION,
+  seconds: 100,
+  module: SANDBOX,
+  binaries: { coredns: './coredns' },
+});
+
+/** The DNS server of pods, and of the sandbox's hosted zones. conda-forge's is from 2021, too old to put into an image. */
 export const coredns: Tool = {
   name: 'coredns',
   version: VERSION,
@@ -22,20 +35,5 @@ export const coredns: Tool = {
     pattern: /^CoreDNS-(\S+)/m,
     accepts: (version) => version === VERSION,
   },
-  source: {
-    kind: 'parcel',
-    file: 'coredns',
-    parcel: goParcel({
-      name: 'coredns',
-      version: VERSION,
-      seconds: 100,
-      downloads: {
-        x64: release('amd64', '2495c5b8f3fab6d0a336c397f1227b75406d86e6ec7125744a29df9e936ab8cd'),
-        arm64: release('arm64', '73a5bf107c9791d57741ccd59ad138ab00bcd5bb3f62e2e28c999f5c047334a4'),
-      }[process.arch as string],
-      module: SANDBOX,
-      binaries: { coredns: './coredns' },
-    }),
-  },
-  install: `go install ${PROJECT}@v${VERSION}`,
+  source: { kind: 'packages', packages: [release, build], file: 'coredns' },
 };

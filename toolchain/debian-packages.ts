@@ -24,7 +24,6 @@ function packages(name: string, names: readonly string[], file: string): Tool {
   return {
     name,
     version: 'installed',
-    source: { kind: 'debian', packages: names, file, seconds: 15 },
-    install: `apt-get install ${names.join(' ')}`,
+    source: { kind: 'apt', packages: names, file, seconds: 15 },
   };
 }

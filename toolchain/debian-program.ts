@@ -1,7 +1,7 @@
 import { chmodSync, copyFileSync, cpSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { debootstrap, SUITE } from './mmdebstrap.ts';
-import type { Kitchen, Parcel } from './tool.ts';
+import type { BuildContext, Package } from './tool.ts';
 
 /** Runs a program that `takeProgram` took into `lib` beside it. */
 export const starterOf = (name: string): string => `#!/bin/sh
@@ -15,17 +15,25 @@ exec "$here/lib/ld.so" --library-path "$here/lib" "$here/lib/${name}" "$@"
  * @param program its path in the package
  * @param share a folder of the package that it reads, which comes as `share`
  */
-export function debianProgram(packageName: string, program: string, seconds: number, share?: string): Parcel {
+export function debianProgram(
+  packageName: string,
+  program: string,
+  seconds: number,
+  share?: string,
+): Package {
   const name = basename(program);
   const starter = starterOf(name);
   return {
-    ...{ name, version: SUITE, seconds, downloads: [] },
-    ingredients: async () => [starter, ...(share === undefined ? [] : [share])],
-    make: async (folder, kitchen) => {
+    name,
+    version: SUITE,
+    seconds,
+    from: 'Debian',
+    cacheKey: async () => [starter, ...(share === undefined ? [] : [share])],
+    make: async (folder, context) => {
       const root = join(folder, 'root');
       try {
-        await debootstrap('extract', [packageName], root, kitchen);
-        await takeProgram(root, program, join(folder, 'lib'), kitchen);
+        await debootstrap('extract', [packageName], root, context);
+        await takeProgram(root, program, join(folder, 'lib'), context);
         if (share !== undefined) cpSync(join(root, share), join(folder, 'share'), { recursive: true });
       } finally {
         rmSync(root, { recursive: true, force: true });
@@ -42,7 +50,7 @@ export async function takeProgram(
   root: string,
   program: string,
   lib: string,
-  kitchen: Kitchen,
+  context: BuildContext,
 ): Promise<void> {
   const file = join(root, program);
   const [loader = ''] = globSync(join(root, 'lib/*/ld-linux-*.so.*'));
@@ -51,7 +59,7 @@ export async function takeProgram(
       join(root, folder),
     ),
   );
-  const needed = await kitchen.run(loader, ['--library-path', folders.join(':'), '--list', file]);
+  const needed = await context.run(loader, ['--library-path', folders.join(':'), '--list', file]);
   mkdirSync(lib, { recursive: true });
   for (const [, path = ''] of needed.matchAll(/=> (\S+) \(/g)) {
     if (!path.startsWith(`${root}/`))

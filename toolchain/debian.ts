@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { cacheRoot } from './cache-folder.ts';
 import { withLock } from './lock.ts';
 import { runCommand } from './run.ts';
-import type { Kitchen } from './tool.ts';
+import type { BuildContext } from './tool.ts';
 
 const APT = ['-y', '--no-install-recommends', '-o', 'DPkg::Lock::Timeout=600', '-o', 'Acquire::Retries=3'];
 const ENVIRONMENT = { DEBIAN_FRONTEND: 'noninteractive' };
@@ -32,33 +32,34 @@ export async function missingPackages(packages: readonly string[]): Promise<read
 }
 
 /** Installs what is missing. @throws {DebianError} off Debian or without root */
-export async function installPackages(packages: readonly string[], kitchen: Kitchen): Promise<void> {
+export async function installPackages(packages: readonly string[], context: BuildContext): Promise<void> {
   const missing = await missingPackages(packages);
   if (missing.length === 0) return;
   const names = missing.join(' ');
-  if (!existsSync('/usr/bin/apt-get')) throw new DebianError(`this is no Debian, and ${names} is missing`);
+  if (!existsSync('/usr/bin/apt-get'))
+    throw new DebianError(`this computer has no apt-get to install ${names}`);
   if (process.getuid?.() !== 0) throw new DebianError(`only root can install ${names}`);
   // apt waits for dpkg but not for its own lists and downloads, so that two runs at once would fail.
   await withLock(
     join(cacheRoot(), 'apt.lock'),
-    async () => install(await missingPackages(missing), kitchen),
+    async () => install(await missingPackages(missing), context),
     {
-      onWait: (pid) => kitchen.say(`waiting for process ${pid}, which is installing packages`),
-      signal: kitchen.signal,
+      onWait: (pid) => context.say(`waiting for process ${pid}, which is installing packages`),
+      signal: context.signal,
     },
   );
 }
 
-async function install(packages: readonly string[], kitchen: Kitchen): Promise<void> {
+async function install(packages: readonly string[], context: BuildContext): Promise<void> {
   if (packages.length === 0) return;
   const apt = (message: string, ...args: readonly string[]) =>
-    kitchen.run('apt-get', args, { env: ENVIRONMENT, message });
+    context.run('apt-get', args, { env: ENVIRONMENT, message, uninterruptible: true });
   const attempt = () =>
     apt(`installing Debian packages ${packages.join(' ')}`, 'install', ...APT, ...packages);
   try {
     await attempt();
   } catch (error) {
-    if (kitchen.signal?.aborted) throw error;
+    if (context.signal?.aborted) throw error;
     // Lists may be absent or name versions that the archive no longer has.
     await apt('reading Debian package lists', 'update', ...APT);
     await attempt();

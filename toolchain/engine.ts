@@ -1,16 +1,17 @@
-/** Obtains one tool: environment variable, PATH, cache, official release, registry; in this order. */
-import { accessSync, constants, existsSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
-import { fill, parcelFolder } from './cache.ts';
+/** Obtains one tool: from its environment variable, PATH, the cache, or the first of its packages that can be made. */
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { openBuildContext } from './build-context.ts';
+import { CacheError, writableCacheFolder } from './cache-folder.ts';
+import { fill, packageFolder } from './cache.ts';
 import { installPackages, missingPackages } from './debian.ts';
-import { takeDownload } from './download.ts';
-import { openKitchen } from './kitchen.ts';
-import { runCommand } from './run.ts';
+import { executablesOnPath, probePath } from './on-path.ts';
+import { isThisPlatform, type Platform, platformName, thisPlatform } from './platform.ts';
 import {
+  type BuildContext,
   ChecksumError,
-  type Kitchen,
   type ObtainOptions,
-  type Parcel,
+  type Package,
   READY,
   type Tool,
   ToolUnavailableError,
@@ -21,148 +22,168 @@ export type Origin = 'environment' | 'path' | 'cache' | 'system';
 export interface Located {
   readonly origin: Origin;
   readonly path: string;
+  /** If it is known. It can differ from the tool's preferred version. */
+  readonly version?: string;
 }
 type Lookup = (name: string) => Tool | undefined;
 
-export const environmentVariable = (tool: string): string =>
-  `ZONEWRIGHT_${tool.toUpperCase().replaceAll('-', '_')}`;
+/** `ZONEWRIGHT_ETCD`; for another platform than this computer's, `ZONEWRIGHT_ETCD_LINUX_ARM64`. */
+export function environmentVariable(tool: string, platform: Platform = thisPlatform()): string {
+  const name = isThisPlatform(platform) ? tool : `${tool}-${platformName(platform)}`;
+  return `ZONEWRIGHT_${name.toUpperCase().replaceAll('-', '_')}`;
+}
 
 /**
- * Obtains `tool` and says how it goes; `lookup` finds the tools that its recipe needs.
+ * @param lookup finds the tools that this one needs to be built
  * @returns absolute path of the executable, file or folder
  * @throws {ToolUnavailableError}
+ * @throws {CacheError}
  */
 export async function obtainTool(tool: Tool, lookup: Lookup, options: ObtainOptions = {}): Promise<string> {
-  const { kitchen, close } = openFor(tool, lookup, options);
+  const { context, close } = contextFor(tool, lookup, options);
   try {
-    return (await locate(tool, kitchen, options.pinned))?.path ?? (await make(tool, kitchen));
-  } catch (error) {
-    if (error instanceof ToolUnavailableError || options.signal?.aborted) throw error;
-    throw new ToolUnavailableError(tool, firstLine(error), error);
+    return (await locate(tool, context, options.pinned))?.path ?? (await make(tool, context, options));
   } finally {
     close();
   }
 }
 
-/** Where the tool is now, without making anything. */
+/** Where the tool is now, without downloading or building anything. */
 export async function locateTool(tool: Tool, lookup: Lookup): Promise<Located | undefined> {
-  const { kitchen, close } = openFor(tool, lookup, { onProgress: () => {} });
+  const { context, close } = contextFor(tool, lookup, { onProgress: () => {} });
   try {
-    return await locate(tool, kitchen);
+    return await locate(tool, context);
   } finally {
     close();
   }
 }
 
-async function locate(tool: Tool, kitchen: Kitchen, pinned = false): Promise<Located | undefined> {
-  const named = fromEnvironment(tool);
+async function locate(tool: Tool, context: BuildContext, pinned = false): Promise<Located | undefined> {
+  const named = fromEnvironment(tool, context.platform);
   if (named) return { origin: 'environment', path: named };
-  const onPath = pinned ? undefined : await fromPath(tool);
-  if (onPath) return { origin: 'path', path: onPath };
+  const runsHere = isThisPlatform(context.platform);
+  const onPath = tool.onPath && runsHere && !pinned ? await probePath(tool.onPath) : undefined;
+  if (onPath) return { origin: 'path', ...onPath };
   const { source } = tool;
-  if (source.kind === 'present') {
-    const path = source.locate();
-    return path === undefined ? undefined : { origin: 'system', path };
-  }
-  if (source.kind === 'debian') {
-    const there = existsSync(source.file) && (await missingPackages(source.packages)).length === 0;
+  if (source.kind === 'apt') {
+    const there =
+      runsHere && existsSync(source.file) && (await missingPackages(source.packages)).length === 0;
     return there ? { origin: 'system', path: source.file } : undefined;
   }
-  const path = join(await folderOf(source.parcel, kitchen), source.file);
-  return existsSync(path) ? { origin: 'cache', path } : undefined;
-}
-
-function fromEnvironment(tool: Tool): string | undefined {
-  const variable = environmentVariable(tool.name);
-  const path = process.env[variable];
-  if (!path) return undefined;
-  if (!existsSync(path))
-    throw new ToolUnavailableError(tool, `${variable} names "${path}", which does not exist`);
-  return path;
-}
-
-async function fromPath({ onPath }: Tool): Promise<string | undefined> {
-  if (!onPath) return undefined;
-  for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {
-    const path = join(folder, onPath.command);
-    if (!folder.startsWith('/') || !isExecutable(path)) continue;
-    const version = await runCommand(path, onPath.args).then(
-      (output) => onPath.pattern.exec(output)?.[1],
-      () => undefined, // a command that cannot say its version is not the right one
-    );
-    if (version !== undefined && onPath.accepts(version)) return path;
+  for (const candidate of source.packages) {
+    const path = join(await folderOf(candidate, context), source.file);
+    if (existsSync(path)) return { origin: 'cache', path, version: candidate.version };
   }
   return undefined;
 }
 
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
+function fromEnvironment(tool: Tool, platform: Platform): string | undefined {
+  const variable = environmentVariable(tool.name, platform);
+  const path = process.env[variable];
+  if (!path) return undefined;
+  if (existsSync(path)) return path;
+  throw new ToolUnavailableError(
+    tool,
+    [`${variable} names "${path}", which does not exist`],
+    `correct or unset ${variable}`,
+  );
 }
 
-async function make(tool: Tool, kitchen: Kitchen): Promise<string> {
+/** What this process is making. Tools of one package are asked for together, and the first makes it for all. */
+const making = new Map<string, Promise<string>>();
+
+async function make(tool: Tool, context: BuildContext, options: ObtainOptions): Promise<string> {
   const { source } = tool;
-  if (source.kind === 'present') throw new ToolUnavailableError(tool, 'it is not installed');
-  if (source.kind === 'debian') {
-    kitchen.say(WAITING);
-    await installPackages(source.packages, kitchen);
-    kitchen.say(READY);
-    return source.file;
-  }
-  await source.parcel.prepare?.(kitchen);
-  const folder = await folderOf(source.parcel, kitchen);
-  await once(folder, async () => {
-    kitchen.say(WAITING);
-    await fill(folder, {
-      make: (partial) => makeParcel(source.parcel, partial, kitchen),
-      onWait: (pid) => kitchen.say(`waiting for process ${pid}, which is making it`),
-      signal: kitchen.signal,
-    });
-    kitchen.say(READY);
-  });
-  return join(folder, source.file);
+  const names = source.kind === 'apt' ? source.packages : source.packages.map(({ name }) => name);
+  const key = JSON.stringify([names, tool.version, context.platform]);
+  const folder = making.get(key) ?? tryEachSource(tool, context, options).finally(() => making.delete(key));
+  making.set(key, folder);
+  return join(await folder, source.file);
 }
 
-const making = new Map<string, Promise<void>>();
-
-/** Tools of one parcel are asked for at the same time: the first makes it for all. */
-function once(folder: string, body: () => Promise<void>): Promise<void> {
-  const made = making.get(folder) ?? body().finally(() => making.delete(folder));
-  making.set(folder, made);
-  return made;
-}
-
-const folderOf = async (parcel: Parcel, kitchen: Kitchen): Promise<string> =>
-  parcelFolder(parcel.name, parcel.version, [
-    ...(await parcel.ingredients(kitchen)),
-    ...parcel.downloads.map((download) => download.sha256),
-  ]);
-
-/** Official releases first. A wrong checksum is never passed over in silence by building instead. */
-async function makeParcel(parcel: Parcel, folder: string, kitchen: Kitchen): Promise<void> {
-  if (parcel.downloads.length > 0) {
+/** @returns the folder that the tool's `file` is relative to */
+async function tryEachSource(tool: Tool, context: BuildContext, options: ObtainOptions): Promise<string> {
+  const { source } = tool;
+  const attempts =
+    source.kind === 'apt'
+      ? [{ from: 'Debian', run: () => install(source.packages, source.seconds, context).then(() => '/') }]
+      : source.packages.map((candidate) => ({
+          from: candidate.from,
+          run: () => makePackage(candidate, context),
+        }));
+  const causes: string[] = [];
+  for (const { from, run } of attempts) {
     try {
-      for (const download of parcel.downloads) await takeDownload(download, folder, kitchen);
-      return;
+      const folder = await run();
+      context.say(READY);
+      return folder;
     } catch (error) {
-      if (error instanceof ChecksumError || kitchen.signal?.aborted) throw error;
-      kitchen.say(`no official release within reach (${firstLine(error)})`);
+      if (context.signal?.aborted || error instanceof CacheError) throw error;
+      causes.push(`${from}: ${error instanceof Error ? error.message : String(error)}`);
+      // A wrong checksum can mean tampering, which another source must not hide.
+      if (error instanceof ChecksumError) break;
     }
   }
-  await parcel.make(folder, kitchen);
+  throw new ToolUnavailableError(tool, causes, adviceFor(tool, context.platform, options.pinned));
 }
 
-/** What a tool needs is obtained in the same way. */
-const openFor = (tool: Tool, lookup: Lookup, options: ObtainOptions) =>
-  openKitchen(tool, options, async (name) => {
-    const needed = lookup(name);
-    if (!needed) throw new ToolUnavailableError(tool, `it needs "${name}", which no module describes`);
-    return obtainTool(needed, lookup, options);
-  });
+async function install(packages: readonly string[], seconds: number, context: BuildContext): Promise<void> {
+  mustRunHere(context.platform);
+  context.say(WAITING, seconds);
+  await installPackages(packages, context);
+}
 
-const firstLine = (error: unknown): string =>
-  (error instanceof Error ? error.message : String(error)).split('\n')[0] ?? '';
+function mustRunHere(platform: Platform): void {
+  if (isThisPlatform(platform)) return;
+  throw new Error(
+    `needs a ${platformName(platform)} computer, and this one is ${platformName(thisPlatform())}`,
+  );
+}
+
+/** @returns the package's folder in the cache */
+async function makePackage(candidate: Package, context: BuildContext): Promise<string> {
+  if (candidate.crossPlatform !== true) mustRunHere(context.platform);
+  await candidate.prepare?.(context);
+  const folder = await folderOf(candidate, context);
+  writableCacheFolder(dirname(folder));
+  context.say(WAITING, candidate.seconds);
+  await fill(folder, {
+    make: (partial) => candidate.make(partial, context, folder),
+    onWait: (pid) => context.say(`waiting for process ${pid}, which is already obtaining it`),
+    signal: context.signal,
+  });
+  return folder;
+}
+
+const folderOf = async (candidate: Package, context: BuildContext): Promise<string> =>
+  packageFolder(candidate.name, candidate.version, [
+    platformName(context.platform),
+    candidate.from,
+    ...(await candidate.cacheKey(context)),
+  ]);
+
+/** Only what the next attempt would really look at. */
+function adviceFor(tool: Tool, platform: Platform, pinned = false): string {
+  const { source, onPath } = tool;
+  const runsHere = isThisPlatform(platform);
+  const ways: string[] = [];
+  if (source.kind === 'apt' && runsHere)
+    ways.push(`run "apt-get install ${source.packages.join(' ')}" as root`);
+  const isOnConda = source.kind === 'packages' && source.packages.some(({ from }) => from === 'conda-forge');
+  if (isOnConda && executablesOnPath('micromamba').length === 0) ways.push('install micromamba');
+  if (onPath && runsHere && !pinned) ways.push(`put ${onPath.command} ${tool.version} on PATH`);
+  ways.push(`set ${environmentVariable(tool.name, platform)} to the path of your own copy`);
+  return ways.join(', or ');
+}
+
+/** What a tool needs to be built runs on this computer, whatever platform the tool itself is for. */
+const contextFor = (
+  tool: Tool,
+  lookup: Lookup,
+  options: ObtainOptions,
+): ReturnType<typeof openBuildContext> =>
+  openBuildContext(tool, options, async (name) => {
+    const needed = lookup(name);
+    if (!needed) throw new Error(`it needs the unknown tool "${name}"`);
+    return obtainTool(needed, lookup, { ...options, platform: thisPlatform(), pinned: false });
+  });

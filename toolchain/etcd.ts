@@ -1,27 +1,33 @@
-import { goParcel, SANDBOX } from './go-module.ts';
-import type { Download, Tool } from './tool.ts';
+/** etcd and its two clients. conda-forge and Debian only have 3.4, which is too old for Kubernetes. */
+import { goPackage, SANDBOX } from './go-module.ts';
+import { platformName } from './platform.ts';
+import { releasePackage } from './release.ts';
+import type { Tool } from './tool.ts';
 
 const VERSION = '3.7.3';
 const RELEASE = `https://github.com/etcd-io/etcd/releases/download/v${VERSION}`;
-const FOLDER = `etcd-v${VERSION}-linux-${process.arch === 'x64' ? 'amd64' : process.arch}`;
-/** Of the official release, as others pin them too; Node's names of architectures. */
-const SHA256: Readonly<Partial<Record<string, string>>> = {
-  x64: '5dfa9cc3b3ce3b4b491fbcc2057d3daa166bcc6676f743fcd20f8e5760cb9775',
-  arm64: 'ce4c08f5f43d99f0d1993552ce2906829c0366077a97e5e52529337f151a29fb',
+const SHA256: Readonly<Record<string, string>> = {
+  'linux-amd64': '5dfa9cc3b3ce3b4b491fbcc2057d3daa166bcc6676f743fcd20f8e5760cb9775',
+  'linux-arm64': 'ce4c08f5f43d99f0d1993552ce2906829c0366077a97e5e52529337f151a29fb',
 };
 const NAMES = ['etcd', 'etcdctl', 'etcdutl'];
 
-const release = (sha256: string): Download => ({
-  ...{ url: `${RELEASE}/${FOLDER}.tar.gz`, sha256 },
-  to: { members: Object.fromEntries(NAMES.map((name) => [`${FOLDER}/${name}`, name])) },
+const release = releasePackage('etcd', VERSION, (platform) => {
+  const folder = `etcd-v${VERSION}-${platformName(platform)}`;
+  return [
+    {
+      url: `${RELEASE}/${folder}.${platform.os === 'linux' ? 'tar.gz' : 'zip'}`,
+      sha256: SHA256[platformName(platform)] ?? { url: `${RELEASE}/SHA256SUMS` },
+      to: { members: Object.fromEntries(NAMES.map((name) => [`${folder}/${name}`, name])) },
+    },
+  ];
 });
 
-const parcel = goParcel({
+const build = goPackage({
   name: 'etcd',
   version: VERSION,
   module: SANDBOX,
   seconds: 90,
-  downloads: [SHA256[process.arch] ?? []].flat().map(release),
   binaries: {
     etcd: 'go.etcd.io/etcd/server/v3',
     etcdctl: 'go.etcd.io/etcd/etcdctl/v3',
@@ -37,10 +43,9 @@ function binary(name: string, args: readonly string[]): Tool {
       command: name,
       args,
       pattern: new RegExp(`^${name} [Vv]ersion: (\\S+)`, 'm'),
-      accepts: (version) => version === VERSION,
+      accepts: (version) => version.startsWith('3.7.'),
     },
-    source: { kind: 'parcel', parcel, file: name },
-    install: `curl -fL ${RELEASE}/${FOLDER}.tar.gz | tar -xz -C /usr/local/bin --strip-components=1 ${FOLDER}/${name}`,
+    source: { kind: 'packages', packages: [release, build], file: name },
   };
 }
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { starterOf, takeProgram } from './debian-program.ts';
 import { debootstrap, SUITE } from './mmdebstrap.ts';
 import { saveImages } from './save-images.ts';
-import type { Kitchen, Parcel, Tool } from './tool.ts';
+import type { BuildContext, Package, Tool } from './tool.ts';
 
 const PACKAGES = ['busybox-static', 'caddy', 'docker-registry', 'redis-server'];
 const PROGRAMS = ['usr/bin/caddy', 'usr/bin/docker-registry', 'usr/bin/redis-server'];
@@ -27,12 +27,12 @@ const IMAGES = {
   'registry:2': { Entrypoint: ['docker-registry', 'serve'], Cmd: [REGISTRY_CONFIG] },
 } as const;
 
-async function makeRoot(folder: string, kitchen: Kitchen): Promise<string> {
+async function makeRoot(folder: string, context: BuildContext): Promise<string> {
   const [debian, root] = [join(folder, 'debian'), join(folder, 'root')];
-  await debootstrap('extract', PACKAGES, debian, kitchen);
+  await debootstrap('extract', PACKAGES, debian, context);
   const bin = join(root, 'bin');
   for (const program of PROGRAMS) {
-    await takeProgram(debian, program, join(bin, 'lib'), kitchen);
+    await takeProgram(debian, program, join(bin, 'lib'), context);
     const name = program.slice('usr/bin/'.length);
     writeFileSync(join(bin, name), starterOf(name));
     chmodSync(join(bin, name), 0o755);
@@ -47,15 +47,17 @@ async function makeRoot(folder: string, kitchen: Kitchen): Promise<string> {
   return root;
 }
 
-const parcel: Parcel = {
-  ...{ name: 'example-images', version: SUITE, seconds: 25, downloads: [] },
-  ingredients: async () => [...PACKAGES, ...PROGRAMS, ...APPLETS, REGISTRY, JSON.stringify(IMAGES)],
-  make: async (folder, kitchen) => saveImages(folder, await makeRoot(folder, kitchen), IMAGES, kitchen),
+const archive: Package = {
+  name: 'example-images',
+  version: SUITE,
+  seconds: 25,
+  from: 'Debian',
+  cacheKey: async () => [...PACKAGES, ...PROGRAMS, ...APPLETS, REGISTRY, JSON.stringify(IMAGES)],
+  make: async (folder, context) => saveImages(folder, await makeRoot(folder, context), IMAGES, context),
 };
 
 export const exampleImages: Tool = {
   name: 'example-images',
   version: SUITE,
-  source: { kind: 'parcel', parcel, file: 'images.tar' },
-  install: `mmdebstrap --variant=extract --include=${PACKAGES.join(',')} ${SUITE} root`,
+  source: { kind: 'packages', packages: [archive], file: 'images.tar' },
 };

@@ -1,101 +1,108 @@
-/** Builds from a Go module of ours: `go/<module>/go.mod` pins it and `go.sum` verifies all that it pulls in. */
+/** Builds Go programs. `go/<module>/go.mod` pins their versions, and `go.sum` verifies everything that is downloaded. */
 import { readFileSync, renameSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { cacheRoot } from './cache-folder.ts';
-import { type Download, type Kitchen, type Parcel, WAITING } from './tool.ts';
-import { Turns } from './turns.ts';
+import { Semaphore } from './semaphore.ts';
+import { type BuildContext, type Package, WAITING } from './tool.ts';
 
-/** Linking and the largest packages keep one processor busy: the other works for the next tool. */
-const builds = new Turns(2);
-/** Programs that a sandbox starts with are built from one module: what they share is compiled once. */
+/** Linking and the largest packages use one processor only, so a second build can use the other. */
+const builds = new Semaphore(2);
+/** The programs that the sandbox starts with are in one module, so that what they share is compiled once. */
 export const SANDBOX = 'sandbox';
 
-export interface GoRecipe {
-  readonly name: string;
-  readonly version: string;
-  /** Folder of the module below `go/`; the name without it. */
-  readonly module?: string;
-  /**
-   * File to make, and the package it is built from. `./<name>` is a program of ours, that takes from a project only the
-   * packages that are used.
-   */
+export interface GoBuild {
+  /** The file to make, and the Go package it is built from. `./<name>` is our own `main`, which leaves out unused parts. */
   readonly binaries: Readonly<Record<string, string>>;
   /** Values for the linker's `-X`, by variable. */
   readonly variables?: Readonly<Record<string, string>>;
-  /** Build tags, by which a project leaves parts out. */
   readonly tags?: readonly string[];
-  /** The official release for this computer, where its checksum is known. */
-  readonly downloads?: readonly Download[] | undefined;
-  /** That building it usually keeps one processor busy. */
+}
+
+export interface GoOptions extends GoBuild {
+  readonly name: string;
+  readonly version: string;
+  /** Folder of the module below `go/`. Default: the name. */
+  readonly module?: string;
+  /** The processor time that the build usually takes. */
   readonly seconds: number;
 }
 
-export function goParcel(recipe: GoRecipe): Parcel {
-  const goModule = recipe.module ?? recipe.name;
+export interface GoPackage extends Package {
+  readonly goModule: string;
+}
+
+export function goPackage(options: GoOptions): GoPackage {
+  const goModule = options.module ?? options.name;
   const module = join(import.meta.dirname, 'go', goModule);
-  const programs = Object.values(recipe.binaries).filter((path) => path.startsWith('./'));
-  const flags = linkerFlags(recipe.variables ?? {});
+  const ownPrograms = Object.values(options.binaries).filter((path) => path.startsWith('./'));
+  const files = ['go.mod', 'go.sum', ...ownPrograms.map((path) => join(path, 'main.go'))];
   return {
-    name: recipe.name,
-    version: recipe.version,
+    name: options.name,
+    version: options.version,
+    from: 'Go build',
     goModule,
-    seconds: recipe.seconds,
-    downloads: recipe.downloads ?? [],
-    ingredients: async () => [
-      readFileSync(join(module, 'go.mod'), 'utf8'),
-      readFileSync(join(module, 'go.sum'), 'utf8'),
-      ...programs.map((path) => readFileSync(join(module, path, 'main.go'), 'utf8')),
-      flags,
-      ...(recipe.tags ?? []),
-      ...Object.entries(recipe.binaries).flat(),
+    seconds: options.seconds,
+    crossPlatform: true,
+    cacheKey: async () => [
+      ...files.map((file) => readFileSync(join(module, file), 'utf8')),
+      JSON.stringify([options.binaries, options.variables, options.tags]),
     ],
-    make: (folder, kitchen) => build(recipe, module, flags, folder, kitchen),
+    make: (folder, context) => buildGo(options, module, folder, context),
   };
 }
 
-const linkerFlags = (variables: Readonly<Record<string, string>>): string =>
-  ['-s', '-w', ...Object.entries(variables).map(([name, value]) => `-X ${name}=${value}`)].join(' ');
-
-async function build(
-  recipe: GoRecipe,
+/** Builds the programs of the module in the folder `module` into `folder`. */
+export async function buildGo(
+  { binaries, variables = {}, tags }: GoBuild,
   module: string,
-  linker: string,
   folder: string,
-  kitchen: Kitchen,
+  context: BuildContext,
 ): Promise<void> {
-  const go = await kitchen.need('go');
-  const options = { cwd: module, env: goEnvironment() };
-  await kitchen.run(go, ['mod', 'download'], { ...options, message: 'downloading Go modules' });
-  const flags = [
-    ...['-mod=readonly', '-trimpath', '-buildvcs=false', '-ldflags', linker, '-o', `${folder}/`],
-    // What only a debugger reads, and the linker leaves out, costs a tenth of the time.
-    '-gcflags=all=-dwarf=false',
-    ...(recipe.tags ? ['-tags', recipe.tags.join()] : []),
-  ];
-  const packages = Object.values(recipe.binaries);
-  kitchen.say(WAITING);
-  await builds.take(() =>
-    kitchen.run(go, ['build', ...flags, ...packages], { ...options, message: 'building with Go' }),
+  const packages = Object.values(binaries);
+  const common = ['-mod=readonly', '-buildvcs=false', ...(tags ? ['-tags', tags.join()] : [])];
+  // Unlike `go mod download`, this fetches only the modules that these programs import.
+  await runGo(
+    ['list', ...common, '-deps', '-f', '{{""}}', ...packages],
+    module,
+    context,
+    'downloading Go modules',
   );
-  for (const [file, path] of Object.entries(recipe.binaries)) {
-    // Go calls a program after its folder, without the version.
+  const linker = ['-s', '-w', ...Object.entries(variables).map(([name, value]) => `-X ${name}=${value}`)];
+  // Debug information takes a tenth of the compile time, and the linker drops it anyway.
+  const flags = ['-trimpath', '-gcflags=all=-dwarf=false', '-ldflags', linker.join(' '), '-o', `${folder}/`];
+  context.say(WAITING);
+  await builds.take(() =>
+    runGo(['build', ...common, ...flags, ...packages], module, context, 'building with Go'),
+  );
+  for (const [file, path] of Object.entries(binaries)) {
+    // Go names a program after its folder, without the major version.
     const built = join(folder, basename(path.replace(/\/v\d+$/, '')));
     if (built !== join(folder, file)) renameSync(built, join(folder, file));
   }
 }
 
-/** Where modules lie once they are downloaded, each as `<path>@<version>`. */
+/** Where downloaded modules are, each as `<path>@<version>`. */
 export const moduleFolder = (): string => join(cacheRoot(), 'go', 'mod');
 
-/** GOPROXY and GOSUMDB stay the user's; go.sum verifies in any case. */
-const goEnvironment = (): Record<string, string> => ({
-  CGO_ENABLED: '0',
-  // Collecting its garbage takes a tenth of the compiler's time; only the largest packages come near the limit.
-  GOGC: '400',
-  GOMEMLIMIT: '1GiB',
-  GOFLAGS: '-modcacherw',
-  GOWORK: 'off',
-  GOTOOLCHAIN: 'local',
-  GOMODCACHE: moduleFolder(),
-  GOCACHE: join(cacheRoot(), 'go', 'build'),
-});
+/** Runs `go` for the context's platform. GOPROXY and GOSUMDB stay the user's. */
+export async function runGo(
+  args: readonly string[],
+  cwd: string,
+  context: BuildContext,
+  message: string,
+): Promise<string> {
+  const env = {
+    CGO_ENABLED: '0',
+    GOOS: context.platform.os,
+    GOARCH: context.platform.arch,
+    // Garbage collection takes a tenth of the compiler's time; only the largest packages come near the limit.
+    GOGC: '400',
+    GOMEMLIMIT: '1GiB',
+    GOFLAGS: '-modcacherw',
+    GOWORK: 'off',
+    GOTOOLCHAIN: 'local',
+    GOMODCACHE: moduleFolder(),
+    GOCACHE: join(cacheRoot(), 'go', 'build'),
+  };
+  return context.run(await context.need('go'), args, { cwd, env, message });
+}

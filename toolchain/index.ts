@@ -1,4 +1,4 @@
-/** The pinned servers and files that the sandbox and the tests run on. */
+/** The programs and files that images, the sandbox and the tests are made of. */
 import { addOns } from './add-ons.ts';
 import { argoRollouts } from './argo-rollouts.ts';
 import { baseRoot } from './base-root.ts';
@@ -14,14 +14,7 @@ import { go } from './go.ts';
 import { helm } from './helm.ts';
 import { java } from './java.ts';
 import { kernelRoot } from './kernel-root.ts';
-import {
-  kubeApiserver,
-  kubeControllerManager,
-  kubectl,
-  kubelet,
-  kubeProxy,
-  kubeScheduler,
-} from './kubernetes.ts';
+import { kubernetesTools, SANDBOX_KUBERNETES } from './kubernetes.ts';
 import { maven } from './maven.ts';
 import { ministack } from './ministack.ts';
 import { moto } from './moto.ts';
@@ -41,12 +34,13 @@ import { promtool } from './promtool.ts';
 import { skopeo } from './skopeo.ts';
 import { temporal } from './temporal.ts';
 import { temporalTestServer } from './temporal-test-server.ts';
-import type { ObtainOptions, Tool } from './tool.ts';
+import { type ObtainOptions, type Tool, ToolUnavailableError } from './tool.ts';
 import { unbound } from './unbound.ts';
 import { versitygw } from './versitygw.ts';
 import { zlint } from './zlint.ts';
 
 export type { ObtainOptions, Progress, Tool } from './tool.ts';
+export { SANDBOX_KUBERNETES } from './kubernetes.ts';
 export { outlook } from './outlook.ts';
 export { ToolUnavailableError } from './tool.ts';
 
@@ -59,12 +53,7 @@ export const TOOLS = {
   etcd,
   etcdctl,
   etcdutl,
-  'kube-apiserver': kubeApiserver,
-  'kube-controller-manager': kubeControllerManager,
-  'kube-scheduler': kubeScheduler,
-  kubelet,
-  'kube-proxy': kubeProxy,
-  kubectl,
+  ...kubernetesTools(SANDBOX_KUBERNETES),
   versitygw,
   moto,
   ministack,
@@ -110,27 +99,60 @@ export interface ToolStatus {
   readonly problem?: string;
 }
 
+/** Needed only by a benchmark or by a check that can be skipped. The six main workflows need none of them. */
+export const OPTIONAL_TOOLS: readonly ToolName[] = [
+  'add-ons',
+  'argo-rollouts',
+  'chromium',
+  'compose-spec',
+  'ministack',
+  'promtool',
+  'zlint',
+];
+
+export interface ToolOptions extends ObtainOptions {
+  /** Version of the Kubernetes programs. Default: `SANDBOX_KUBERNETES`. */
+  readonly kubernetes?: string;
+}
+
 const lookup = (name: string): Tool | undefined => (TOOLS as Record<string, Tool>)[name];
 const obtained = new Map<string, Promise<string>>();
 
 /**
- * Path of the tool's executable, file or folder, obtained first where it is not there yet.
- * @throws {ToolUnavailableError} one sentence with the command that installs it
+ * Path of the tool's executable, file or folder. The tool is downloaded or built first if necessary.
+ *
+ * @throws {ToolUnavailableError} with the cause for each source, and what the user can do
  */
-export function obtain(name: ToolName, options: ObtainOptions = {}): Promise<string> {
-  const wish = options.pinned === true ? `${name}, pinned` : name;
-  const known = obtained.get(wish);
+export function obtain(name: ToolName, options: ToolOptions = {}): Promise<string> {
+  const { pinned, platform, kubernetes = SANDBOX_KUBERNETES } = options;
+  const tool: Tool = { ...TOOLS, ...kubernetesTools(kubernetes) }[name];
+  const key = JSON.stringify([name, tool.version, pinned, platform]);
+  const known = obtained.get(key);
   if (known) return known;
-  const path = obtainTool(TOOLS[name], lookup, options);
-  obtained.set(wish, path);
-  path.catch(() => obtained.delete(wish));
+  const path = obtainTool(tool, lookup, options);
+  obtained.set(key, path);
+  path.catch(() => obtained.delete(key));
   return path;
 }
 
-/** All at once: what one downloads, it downloads while others are built. The first failure ends the rest. */
+/** For a check that is skipped when its tool cannot be obtained. `unavailable` is the reason, on one line. */
+export async function obtainOptional(
+  name: ToolName,
+  options: ToolOptions = {},
+): Promise<{ readonly path: string } | { readonly unavailable: string }> {
+  try {
+    return { path: await obtain(name, options) };
+  } catch (error) {
+    if (!(error instanceof ToolUnavailableError)) throw error;
+    const lines = error.message.split('\n').filter((line) => !line.includes('go: downloading'));
+    return { unavailable: lines.map((line) => line.trim()).join(' | ') };
+  }
+}
+
+/** Obtains tools concurrently. The first failure stops the others, and is thrown once they have ended. */
 export async function obtainAll<Name extends ToolName>(
   names: readonly Name[],
-  options: ObtainOptions = {},
+  options: ToolOptions = {},
 ): Promise<Record<Name, string>> {
   const failed = new AbortController();
   const signal = options.signal ? AbortSignal.any([options.signal, failed.signal]) : failed.signal;
@@ -152,7 +174,12 @@ export function status(): Promise<ToolStatus[]> {
       const { version } = TOOLS[name];
       try {
         const located = await locateTool(TOOLS[name], lookup);
-        return { name, version, ...(located && { located }) };
+        if (located === undefined) return { name, version };
+        return {
+          name,
+          version: located.version ?? version,
+          located: { origin: located.origin, path: located.path },
+        };
       } catch (error) {
         return { name, version, problem: error instanceof Error ? error.message : String(error) };
       }

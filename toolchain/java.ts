@@ -11,6 +11,5 @@ export const java: Tool = {
     pattern: /version "(\d+)/,
     accepts: (version) => Number(version) >= MINIMUM,
   },
-  source: { kind: 'debian', packages: ['default-jre-headless'], file: '/usr/bin/java', seconds: 20 },
-  install: 'apt-get install default-jre-headless',
+  source: { kind: 'apt', packages: ['default-jre-headless'], file: '/usr/bin/java', seconds: 20 },
 };

@@ -1,7 +1,15 @@
-import { goParcel, SANDBOX } from './go-module.ts';
-import type { Tool } from './tool.ts';
+/** The Kubernetes programs, in any version. */
+import { readFileSync, rmSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { condaPackage } from './conda.ts';
+import { buildGo, type GoBuild, goPackage, moduleFolder, runGo, SANDBOX } from './go-module.ts';
+import { platformName } from './platform.ts';
+import { releasePackage } from './release.ts';
+import type { BuildContext, Package, Tool } from './tool.ts';
 
-const VERSION = '1.36.3';
+/** The version that the sandbox and the tests run: the newest that conda-forge has prebuilt. */
+export const SANDBOX_KUBERNETES = '1.34.3';
+
 const NAMES = [
   'kube-apiserver',
   'kube-controller-manager',
@@ -10,10 +18,12 @@ const NAMES = [
   'kube-proxy',
   'kubectl',
 ] as const;
+type Name = (typeof NAMES)[number];
 
-/** Of the official release, as kops and kubespray pin them too; Node's names of architectures. */
-const SHA256: Readonly<Partial<Record<string, Readonly<Record<(typeof NAMES)[number], string>>>>> = {
-  x64: {
+/** The version whose checksums are below and whose Go modules are pinned in `go/sandbox`. */
+const PINNED = '1.36.3';
+const SHA256: Readonly<Record<string, Readonly<Record<Name, string>>>> = {
+  'linux-amd64': {
     'kube-apiserver': '1f217d397234a6d065da663c6e086fdb02c0f0de97a0758ff3e6f3956f4ef8ab',
     'kube-controller-manager': '7edfe976d5a06c7a702d653e914095f4a732a04bb2139115b6a6eba6a9b781c7',
     'kube-scheduler': 'b8955d4518c902110b50a825364339b1fb673822518ce0ba081a69ed634f8eee',
@@ -21,7 +31,7 @@ const SHA256: Readonly<Partial<Record<string, Readonly<Record<(typeof NAMES)[num
     'kube-proxy': 'f1b5eb4462df9d98751264c6256628d90fdc72ba8e9a8025d1f75674f078f254',
     kubectl: 'ebbd080e7c2e275093b55915722043257eb24004363e20acb3c4d71919f88336',
   },
-  arm64: {
+  'linux-arm64': {
     'kube-apiserver': '16001b9d35d23634c361a1e2b7b0fc7abe186984af697ef7a869c8c8cded78b7',
     'kube-controller-manager': '27868a5c822824945b93f2d8a724a5dcd99affc68b47230ae766bff8795bbb84',
     'kube-scheduler': 'ca1c7cd0033942bf9ef7eac80e18375d91f6f29487244c3e685f11163b01a88d',
@@ -31,49 +41,95 @@ const SHA256: Readonly<Partial<Record<string, Readonly<Record<(typeof NAMES)[num
   },
 };
 
-const release = (name: string): string => {
-  const architecture = process.arch === 'x64' ? 'amd64' : process.arch;
-  return `https://dl.k8s.io/release/v${VERSION}/bin/linux/${architecture}/${name}`;
-};
+const BUILD_SECONDS = 520;
 
-const version = (name: string): string => `k8s.io/component-base/version.${name}`;
+/** Other platforms than Linux have kubectl only. */
+const release = (version: string): Package =>
+  releasePackage('kubernetes', version, (platform) =>
+    NAMES.filter((name) => platform.os === 'linux' || name === 'kubectl').map((name) => {
+      const url = `https://dl.k8s.io/release/v${version}/bin/${platform.os}/${platform.arch}/${name}`;
+      const pinned = version === PINNED ? SHA256[platformName(platform)]?.[name] : undefined;
+      return { url, sha256: pinned ?? { url: `${url}.sha256` }, to: name };
+    }),
+  );
 
-/** One parcel: they share nearly everything that takes time to compile. */
-const parcel = goParcel({
-  name: 'kubernetes',
-  version: VERSION,
-  module: SANDBOX,
-  seconds: 520,
-  downloads: Object.entries(SHA256[process.arch] ?? {}).map(([name, sha256]) => ({
-    ...{ url: release(name), sha256, to: name },
-  })),
-  binaries: Object.fromEntries(NAMES.map((name) => [name, `k8s.io/kubernetes/cmd/${name}`])),
-  variables: {
-    [version('gitVersion')]: `v${VERSION}`,
-    [version('gitMajor')]: '1',
-    [version('gitMinor')]: '36',
-    [version('gitTreeState')]: 'clean',
-  },
-});
+const conda = (version: string): Package =>
+  condaPackage({
+    name: 'kubernetes',
+    version,
+    packages: ['kubernetes-server', 'kubernetes-node', 'kubernetes-client'],
+    programs: NAMES,
+  });
 
-function binary(name: (typeof NAMES)[number]): Tool {
+/** All programs are built together: they share nearly everything that takes time to compile. */
+function build(version: string): Package {
+  const [major = '', minor = ''] = version.split('.');
+  const prefix = 'k8s.io/component-base/version';
+  const programs: GoBuild = {
+    binaries: Object.fromEntries(NAMES.map((name) => [name, `k8s.io/kubernetes/cmd/${name}`])),
+    variables: {
+      [`${prefix}.gitVersion`]: `v${version}`,
+      [`${prefix}.gitMajor`]: major,
+      [`${prefix}.gitMinor`]: minor,
+      [`${prefix}.gitTreeState`]: 'clean',
+    },
+  };
+  if (version === PINNED)
+    return goPackage({ name: 'kubernetes', version, module: SANDBOX, seconds: BUILD_SECONDS, ...programs });
   return {
+    name: 'kubernetes',
+    version,
+    from: 'Go build',
+    seconds: BUILD_SECONDS,
+    crossPlatform: true,
+    cacheKey: async () => [JSON.stringify(programs)],
+    make: async (folder, context) => {
+      const module = join(folder, 'module');
+      await writeModule(version, Object.values(programs.binaries), module, context);
+      await buildGo(programs, module, folder, context);
+      rmSync(module, { recursive: true });
+    },
+  };
+}
+
+/**
+ * Kubernetes cannot be built with `go install`: its go.mod points at folders that the published module lacks. This module
+ * points at their published copies instead. Go's checksum database verifies the downloads.
+ */
+export async function writeModule(
+  version: string,
+  packages: readonly string[],
+  module: string,
+  context: BuildContext,
+): Promise<void> {
+  const message = 'downloading Go modules';
+  mkdirSync(module, { recursive: true });
+  await runGo(['mod', 'download', `k8s.io/kubernetes@v${version}`], module, context, message);
+  const upstream = readFileSync(join(moduleFolder(), `k8s.io/kubernetes@v${version}`, 'go.mod'), 'utf8');
+  const staged = Array.from(upstream.matchAll(/^\s*(\S+) => \.\/staging\//gm), ([, name]) => name);
+  const lines = [
+    'module zonewright.local/kubernetes',
+    ...(upstream.match(/^go \S+$/m) ?? []),
+    ...(upstream.match(/^godebug \S+=\S+$/gm) ?? []),
+    `require k8s.io/kubernetes v${version}`,
+    ...staged.map((name) => `replace ${name} => ${name} v${version.replace(/^1/, '0')}`),
+  ];
+  writeFileSync(join(module, 'go.mod'), `${lines.join('\n')}\n`);
+  await runGo(['list', '-mod=mod', '-deps', '-f', '{{""}}', ...packages], module, context, message);
+}
+
+export function kubernetesTools(version: string): Record<Name, Tool> {
+  const packages = [release(version), conda(version), build(version)];
+  const tool = (name: Name): Tool => ({
     name,
-    version: VERSION,
+    version,
     onPath: {
       command: name,
       args: name === 'kubectl' ? ['version', '--client'] : ['--version'],
       pattern: /^(?:Kubernetes|Client Version:) v(\S+)/m,
-      accepts: (found) => found === VERSION,
+      accepts: (found) => found === version,
     },
-    source: { kind: 'parcel', parcel, file: name },
-    install: `curl -fLO ${release(name)} && install ${name} /usr/local/bin/`,
-  };
+    source: { kind: 'packages', packages, file: name },
+  });
+  return Object.fromEntries(NAMES.map((name) => [name, tool(name)])) as Record<Name, Tool>;
 }
-
-export const kubeApiserver = binary('kube-apiserver');
-export const kubeControllerManager = binary('kube-controller-manager');
-export const kubeScheduler = binary('kube-scheduler');
-export const kubelet = binary('kubelet');
-export const kubeProxy = binary('kube-proxy');
-export const kubectl = binary('kubectl');

@@ -4,7 +4,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
-import { ChecksumError, type Kitchen, type Tool } from './tool.ts';
+import { atLeast } from './on-path.ts';
+import { ChecksumError, type BuildContext, type Tool } from './tool.ts';
 
 const MINIMUM = '3.6.1';
 
@@ -15,10 +16,9 @@ export const maven: Tool = {
     command: 'mvn',
     args: ['-version'],
     pattern: /Apache Maven (\d+\.\d+\.\d+)/,
-    accepts: (version) => version.localeCompare(MINIMUM, 'en', { numeric: true }) >= 0,
+    accepts: atLeast(MINIMUM),
   },
-  source: { kind: 'debian', packages: ['maven'], file: '/usr/bin/mvn', seconds: 30 },
-  install: 'apt-get install maven',
+  source: { kind: 'apt', packages: ['maven'], file: '/usr/bin/mvn', seconds: 30 },
 };
 
 const COPY = 'org.apache.maven.plugins:maven-dependency-plugin:2.8:copy-dependencies';
@@ -32,14 +32,14 @@ export const readJarList = (name: string): string => readFileSync(listFile(name)
 export const parseJarList = (text: string): JarList => jars.parse(JSON.parse(text));
 
 /** Puts the jars of the list side by side into `folder`. @throws {ChecksumError} when one is not the listed one */
-export async function fetchJars(list: JarList, folder: string, kitchen: Kitchen): Promise<void> {
-  const mvn = await kitchen.need('maven');
+export async function fetchJars(list: JarList, folder: string, context: BuildContext): Promise<void> {
+  const mvn = await context.need('maven');
   const work = mkdtempSync(join(tmpdir(), 'zonewright-maven-'));
   try {
     writeFileSync(join(work, 'pom.xml'), projectOf(list));
     const settings = { 'maven.repo.local': join(work, 'repository'), outputDirectory: folder };
     const given = Object.entries(settings).map(([name, value]) => `-D${name}=${value}`);
-    await kitchen.run(
+    await context.run(
       mvn,
       ['--batch-mode', '--no-transfer-progress', '-DexcludeTransitive', ...given, COPY],
       {

@@ -4,7 +4,6 @@ import { pythonServer } from './python-server.ts';
 export const ministack = pythonServer({
   name: 'ministack',
   version: '1.5.33',
-  requirement: 'ministack',
   command: 'ministack',
   main: 'from ministack.app import main; main()',
 });

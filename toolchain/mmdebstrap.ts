@@ -1,6 +1,6 @@
 /** Makes folders and archives of Debian's packages, whatever the computer itself runs; apt verifies them by signature. */
 import { existsSync, readFileSync } from 'node:fs';
-import type { Kitchen } from './tool.ts';
+import type { BuildContext } from './tool.ts';
 
 export const SUITE = 'bookworm';
 
@@ -9,13 +9,13 @@ export async function debootstrap(
   variant: 'minbase' | 'extract',
   packages: readonly string[],
   to: string,
-  kitchen: Kitchen,
+  context: BuildContext,
 ): Promise<void> {
-  await kitchen.need('debian-packages');
+  await context.need('debian-packages');
   const args = [`--variant=${variant}`, `--include=${packages.join(',')}`, SUITE, to, ...archives()];
   const message =
     variant === 'minbase' ? `making a root of Debian ${SUITE}` : `unpacking ${packages.join(', ')}`;
-  await kitchen.run('mmdebstrap', args, { message });
+  await context.run('mmdebstrap', args, { message });
 }
 
 /** The computer's own mirror where it runs the same Debian; mmdebstrap's default elsewhere. */

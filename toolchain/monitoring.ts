@@ -1,34 +1,36 @@
 import { debianProgram } from './debian-program.ts';
-import { goParcel } from './go-module.ts';
-import type { Parcel, Tool } from './tool.ts';
+import { goPackage } from './go-module.ts';
+import type { Package, Tool } from './tool.ts';
 
 /** What zones are monitored with, as Debian builds it; for machines, which have the libraries that it needs. */
-const monitor = (name: string, version: string, parcel: Parcel): Tool => ({
-  ...{ name, version },
-  source: { kind: 'parcel', parcel, file: `lib/${parcel.name}` },
-  install: `apt-get install ${parcel.name}`,
+const monitor = (name: string, version: string, program: Package): Tool => ({
+  name,
+  version,
+  source: { kind: 'packages', packages: [program], file: `lib/${program.name}` },
 });
 
 /** With the libraries that it needs, in a folder of its own: it fits no other version of systemd than its own. */
 export const journalUpload: Tool = {
-  ...{ name: 'journal-upload', version: '252' },
+  name: 'journal-upload',
+  version: '252',
   source: {
-    kind: 'parcel',
-    parcel: debianProgram('systemd-journal-remote', 'lib/systemd/systemd-journal-upload', 20),
+    kind: 'packages',
+    packages: [debianProgram('systemd-journal-remote', 'lib/systemd/systemd-journal-upload', 20)],
     file: '.',
   },
-  install: 'apt-get install systemd-journal-remote',
 };
 
 const LOGS = { version: '1.52.2', from: 'github.com/VictoriaMetrics/VictoriaLogs/app' };
-const logPrograms = goParcel({
-  ...{ name: 'victoria-logs', version: LOGS.version, seconds: 55 },
+const logPrograms = goPackage({
+  name: 'victoria-logs',
+  version: LOGS.version,
+  seconds: 55,
   binaries: { 'victoria-logs': `${LOGS.from}/victoria-logs`, vlagent: `${LOGS.from}/vlagent` },
 });
 const logProgram = (name: string): Tool => ({
-  ...{ name, version: LOGS.version },
-  source: { kind: 'parcel', parcel: logPrograms, file: name },
-  install: `go install ${LOGS.from}/${name}@v${LOGS.version}`,
+  name,
+  version: LOGS.version,
+  source: { kind: 'packages', packages: [logPrograms], file: name },
 });
 /** Keeps logs, and searches them. */
 export const victoriaLogs = logProgram('victoria-logs');
@@ -49,9 +51,9 @@ const alerting = debianProgram(
 export const alertmanager = monitor('alertmanager', '0.25', alerting);
 /** What messages say that it sends. Debian's does not start without. */
 export const alertmanagerTemplates: Tool = {
-  ...{ name: 'alertmanager-templates', version: '0.25' },
-  source: { kind: 'parcel', parcel: alerting, file: 'share' },
-  install: 'apt-get install prometheus-alertmanager',
+  name: 'alertmanager-templates',
+  version: '0.25',
+  source: { kind: 'packages', packages: [alerting], file: 'share' },
 };
 export const nodeExporter = monitor(
   'node-exporter',

@@ -31,7 +31,6 @@ main()
 export const moto = pythonServer({
   name: 'moto',
   version: '5.2.5',
-  requirement: 'moto[server]',
   command: 'moto_server',
   main: MAIN,
 });

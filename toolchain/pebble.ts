@@ -5,14 +5,12 @@ import type { Tool } from './tool.ts';
 export const pebble: Tool = {
   name: 'pebble',
   version: '2.4',
-  source: { kind: 'parcel', parcel: debianProgram('pebble', 'usr/bin/pebble', 15), file: 'pebble' },
-  install: 'apt-get install pebble',
+  source: { kind: 'packages', packages: [debianProgram('pebble', 'usr/bin/pebble', 15)], file: 'pebble' },
 };
 
 /** What orders certificates on borders. */
 export const lego: Tool = {
   name: 'lego',
   version: '4.9',
-  source: { kind: 'parcel', parcel: debianProgram('lego', 'usr/bin/lego', 15), file: 'lego' },
-  install: 'apt-get install lego',
+  source: { kind: 'packages', packages: [debianProgram('lego', 'usr/bin/lego', 15)], file: 'lego' },
 };

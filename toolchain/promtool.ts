@@ -11,6 +11,9 @@ export const promtool: Tool = {
     pattern: /^promtool, version (\d+\.\d+)/m,
     accepts: (version) => Number(version.split('.')[0]) > 2 || Number(version.split('.')[1]) >= 42,
   },
-  source: { kind: 'parcel', parcel: debianProgram('prometheus', 'usr/bin/promtool', 20), file: 'promtool' },
-  install: 'apt-get install prometheus',
+  source: {
+    kind: 'packages',
+    packages: [debianProgram('prometheus', 'usr/bin/promtool', 20)],
+    file: 'promtool',
+  },
 };

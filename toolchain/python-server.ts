@@ -7,8 +7,6 @@ export interface PythonServer {
   /** Of its lock file, too. */
   readonly name: string;
   readonly version: string;
-  /** As PyPI knows it, with its extras. */
-  readonly requirement: string;
   readonly command: string;
   /** Python that runs it. */
   readonly main: string;
@@ -22,31 +20,34 @@ exec ${python} -c '${main}' "$@"
 `;
 
 /** A server from PyPI, with the packages of its lock file. */
-export function pythonServer({ name, version, requirement, command, main }: PythonServer): Tool {
-  const path = `/opt/${name}/bin`;
+export function pythonServer({ name, version, command, main }: PythonServer): Tool {
   return {
     name,
     version,
     source: {
-      kind: 'parcel',
+      kind: 'packages',
       file: `bin/${command}`,
-      parcel: {
-        ...{ name, version, seconds: 60, downloads: [] },
-        prepare: async (kitchen) => void (await needPython(kitchen)),
-        ingredients: async (kitchen) => {
-          const python = await findPython(kitchen);
-          return [readLock(name), starter(python?.executable ?? '', main), python?.version ?? 'no python'];
+      packages: [
+        {
+          name,
+          version,
+          seconds: 60,
+          from: 'PyPI',
+          prepare: async (context) => void (await needPython(context)),
+          cacheKey: async (context) => {
+            const python = await findPython(context);
+            return [readLock(name), starter(python?.executable ?? '', main), python?.version ?? 'no python'];
+          },
+          make: async (folder, context) => {
+            const python = await needPython(context);
+            await installLocked(name, join(folder, 'packages'), python, context);
+            mkdirSync(join(folder, 'bin'));
+            const file = join(folder, 'bin', command);
+            writeFileSync(file, starter(python.executable, main));
+            chmodSync(file, 0o755);
+          },
         },
-        make: async (folder, kitchen) => {
-          const python = await needPython(kitchen);
-          await installLocked(name, join(folder, 'packages'), python, kitchen);
-          mkdirSync(join(folder, 'bin'));
-          const file = join(folder, 'bin', command);
-          writeFileSync(file, starter(python.executable, main));
-          chmodSync(file, 0o755);
-        },
-      },
+      ],
     },
-    install: `python3 -m venv /opt/${name} && ${path}/pip install '${requirement}==${version}' && export ZONEWRIGHT_${name.toUpperCase()}=${path}/${command}`,
   };
 }

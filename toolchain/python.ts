@@ -2,7 +2,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { installPackages } from './debian.ts';
-import type { Kitchen } from './tool.ts';
+import type { BuildContext } from './tool.ts';
 
 const MINIMUM = [3, 10] as const;
 
@@ -16,10 +16,10 @@ export interface Python {
 }
 
 /** The interpreter itself, not a version manager's wrapper. */
-export async function findPython(kitchen: Kitchen): Promise<Python | undefined> {
+export async function findPython(context: BuildContext): Promise<Python | undefined> {
   const script = 'import sys; print(sys.executable, *sys.version_info[:2])';
   for (const command of ['python3', '/usr/bin/python3']) {
-    const answer = await kitchen.run(command, ['-c', script]).catch(() => undefined);
+    const answer = await context.run(command, ['-c', script]).catch(() => undefined);
     const [executable, major, minor] = answer?.trim().split(' ') ?? [];
     if (executable && Number(major) === MINIMUM[0] && Number(minor) >= MINIMUM[1]) {
       return { executable, version: `${major}.${minor}` };
@@ -29,11 +29,11 @@ export async function findPython(kitchen: Kitchen): Promise<Python | undefined> 
 }
 
 /** The same, installed from Debian where there is none. */
-export async function needPython(kitchen: Kitchen): Promise<Python> {
-  const present = await findPython(kitchen);
+export async function needPython(context: BuildContext): Promise<Python> {
+  const present = await findPython(context);
   if (present) return present;
-  await installPackages(['python3-venv'], kitchen);
-  const installed = await findPython(kitchen);
+  await installPackages(['python3-venv'], context);
+  const installed = await findPython(context);
   if (!installed) throw new Error(`no Python ${MINIMUM.join('.')} or later was found`);
   return installed;
 }
@@ -47,14 +47,14 @@ export async function installLocked(
   lock: string,
   folder: string,
   python: Python,
-  kitchen: Kitchen,
+  context: BuildContext,
   runBy = python.version,
 ): Promise<void> {
   const environment = `${folder}.venv`;
   const message = `installing ${lock} from PyPI`;
   try {
-    await makeEnvironment(python, environment, kitchen);
-    await kitchen.run(
+    await makeEnvironment(python, environment, context);
+    await context.run(
       join(environment, 'bin', 'pip'),
       [
         'install',
@@ -76,12 +76,12 @@ export async function installLocked(
 }
 
 /** Debian ships Python without what a virtual environment needs. */
-async function makeEnvironment(python: Python, folder: string, kitchen: Kitchen): Promise<void> {
-  const make = () => kitchen.run(python.executable, ['-m', 'venv', folder]);
+async function makeEnvironment(python: Python, folder: string, context: BuildContext): Promise<void> {
+  const make = () => context.run(python.executable, ['-m', 'venv', folder]);
   try {
     await make();
   } catch {
-    await installPackages(['python3-venv'], kitchen);
+    await installPackages(['python3-venv'], context);
     rmSync(folder, { recursive: true, force: true });
     await make();
   }

@@ -1,26 +1,43 @@
-/** Runs one command, keeps the end of its output for the error message, and can be aborted. */
+/** Runs one command in a process group of its own, and keeps the end of its output for the error message. */
 import { spawn } from 'node:child_process';
 import type { RunOptions } from './tool.ts';
 
+const TAIL_LINES = 12;
 const TAIL_CHARACTERS = 2_000;
 const OUTPUT_LIMIT = 4 << 20;
+/** Time for an aborted command to clean up: mmdebstrap has mounts to remove. */
+const KILL_AFTER_MS = 15_000;
+
+/**
+ * Some programs signal their whole process group when they fail (mmdebstrap sends SIGHUP), so a command gets its own.
+ * That also hides it from Ctrl-C. A watcher therefore ends the group when our end of its stdin closes, which happens
+ * on an abort and when this process ends for any reason.
+ */
+const WITH_WATCHER = `exec 3<&0 </dev/null
+(read -r _ <&3; kill -TERM 0) >/dev/null 2>&1 &
+exec "$@" 3<&-`;
 
 export class CommandError extends Error {
   override readonly name = 'CommandError';
 }
 
-/** @returns what the command wrote to stdout, then stderr @throws {CommandError} unless it ends with code 0 */
-export function runCommand(
+/**
+ * After an abort it settles only when the command and its children have ended.
+ *
+ * @returns what the command wrote to stdout, then stderr
+ * @throws {CommandError} unless it exits with code 0
+ */
+export async function runCommand(
   command: string,
   args: readonly string[],
   options: RunOptions & { readonly signal?: AbortSignal | undefined } = {},
 ): Promise<string> {
-  const { promise, resolve, reject } = Promise.withResolvers<string>();
-  const child = spawn(command, args, {
+  const { signal } = options;
+  signal?.throwIfAborted();
+  const child = spawn('/bin/sh', ['-c', WITH_WATCHER, 'sh', command, ...args], {
     cwd: options.cwd,
     env: { ...process.env, ...options.env },
-    stdio: ['ignore', 'pipe', 'pipe'],
-    ...(options.signal && { signal: options.signal }),
+    detached: true,
   });
   const output = { stdout: '', stderr: '' };
   for (const name of ['stdout', 'stderr'] as const) {
@@ -28,15 +45,33 @@ export function runCommand(
       output[name] = (output[name] + text).slice(-OUTPUT_LIMIT);
     });
   }
-  child.on('error', (cause) =>
-    reject(new CommandError(`Cannot run "${command}": ${cause.message}`, { cause })),
-  );
-  child.on('close', (code, signal) => {
-    const text = output.stdout + output.stderr;
-    if (code === 0) return resolve(text);
-    const end = text.trim().slice(-TAIL_CHARACTERS);
-    const line = [command, ...args].join(' ').slice(0, 200);
-    reject(new CommandError(`Cannot run "${line}": it ended with ${signal ?? `code ${code}`}\n${end}`));
+  let killTimer: NodeJS.Timeout | undefined;
+  const abort = (): void => {
+    child.stdin.destroy();
+    killTimer = setTimeout(() => killGroup(child.pid), KILL_AFTER_MS);
+  };
+  if (options.uninterruptible !== true) signal?.addEventListener('abort', abort);
+  const failure = await new Promise<string | undefined>((resolve) => {
+    child.on('error', (error) => resolve(`could not be started: ${error.message}`));
+    child.on('close', (code, killedBy) => {
+      if (code === 0) resolve(undefined);
+      else resolve(killedBy === null ? `exited with code ${code}` : `was ended by ${killedBy}`);
+    });
   });
-  return promise;
+  clearTimeout(killTimer);
+  signal?.removeEventListener('abort', abort);
+  signal?.throwIfAborted();
+  const text = output.stdout + output.stderr;
+  if (failure === undefined) return text;
+  const line = [command, ...args].join(' ').slice(0, 200);
+  const tail = text.trim().split('\n').slice(-TAIL_LINES).join('\n').slice(-TAIL_CHARACTERS);
+  throw new CommandError(`"${line}" ${failure}\n${tail}`.trim());
+}
+
+function killGroup(leader: number | undefined): void {
+  try {
+    if (leader !== undefined) process.kill(-leader, 'SIGKILL');
+  } catch {
+    // The group has ended in the meantime.
+  }
 }

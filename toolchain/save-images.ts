@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Kitchen } from './tool.ts';
+import type { BuildContext } from './tool.ts';
 
 /**
  * Makes `images.tar` in a folder, as `docker save` writes it, of images that have the same files: those below `root`, which goes.
@@ -12,11 +12,11 @@ export async function saveImages(
   folder: string,
   root: string,
   images: Readonly<Record<string, object>>,
-  kitchen: Kitchen,
+  context: BuildContext,
 ): Promise<void> {
   const layer = join(folder, 'layer.tar');
   const plain = ['--sort=name', '--mtime=@0', '--owner=0', '--group=0', '--numeric-owner'];
-  await kitchen.run('tar', [...plain, '-C', root, '-cf', layer, '.']);
+  await context.run('tar', [...plain, '-C', root, '-cf', layer, '.']);
   rmSync(root, { recursive: true });
   const digest = createHash('sha256').update(readFileSync(layer)).digest('hex');
   const manifest = Object.entries(images).map(([name, runs]) => {
@@ -31,6 +31,6 @@ export async function saveImages(
   });
   writeFileSync(join(folder, 'manifest.json'), JSON.stringify(manifest));
   const parts = ['manifest.json', 'layer.tar', ...manifest.map(({ Config }) => Config)];
-  await kitchen.run('tar', ['-C', folder, '-cf', join(folder, 'images.tar'), ...parts]);
+  await context.run('tar', ['-C', folder, '-cf', join(folder, 'images.tar'), ...parts]);
   for (const part of parts) rmSync(join(folder, part));
 }

@@ -5,6 +5,5 @@ import type { Tool } from './tool.ts';
 export const skopeo: Tool = {
   name: 'skopeo',
   version: '1.9',
-  source: { kind: 'parcel', parcel: debianProgram('skopeo', 'usr/bin/skopeo', 15), file: 'skopeo' },
-  install: 'apt-get install skopeo',
+  source: { kind: 'packages', packages: [debianProgram('skopeo', 'usr/bin/skopeo', 15)], file: 'skopeo' },
 };

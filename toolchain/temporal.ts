@@ -1,41 +1,52 @@
-import { goParcel } from './go-module.ts';
-import type { Download, Tool } from './tool.ts';
+import { condaPackage } from './conda.ts';
+import { goPackage } from './go-module.ts';
+import { atLeast } from './on-path.ts';
+import { platformName } from './platform.ts';
+import { releasePackage } from './release.ts';
+import type { Tool } from './tool.ts';
 
-/** Newer tags have local replaces in their go.mod. Brings server 1.29.1 and UI 2.42.1. */
-const VERSION = '1.5.1';
-const PACKAGE = 'github.com/temporalio/cli/cmd/temporal';
+/** Brings server 1.31.0 and UI 2.49.1. */
+const VERSION = '1.7.0';
+const RELEASE = `https://github.com/temporalio/cli/releases/download/v${VERSION}`;
+const SHA256: Readonly<Record<string, string>> = {
+  'linux-amd64': '8b5de72e622f4ae062d0d5d948ca398de6212d63b2f25766a1cb810a3dc2d0ed',
+};
 
-const release = (processor: string, sha256: string): readonly Download[] => [
+const release = releasePackage('temporal', VERSION, (platform) => [
   {
-    url: `https://github.com/temporalio/cli/releases/download/v${VERSION}/temporal_cli_${VERSION}_linux_${processor}.tar.gz`,
-    sha256,
+    url: `${RELEASE}/temporal_cli_${VERSION}_${platform.os}_${platform.arch}.tar.gz`,
+    sha256: SHA256[platformName(platform)] ?? { url: `${RELEASE}/checksums.txt` },
     to: { members: { temporal: 'temporal' } },
   },
-];
+]);
 
+const conda = condaPackage({
+  name: 'temporal',
+  version: VERSION,
+  packages: ['temporalio-cli'],
+  programs: ['temporal'],
+});
+
+/** Newer tags cannot be built as a module, because their go.mod has local replacements. Brings server 1.29.1. */
+const BUILT_VERSION = '1.5.1';
+const build = goPackage({
+  name: 'temporal',
+  version: BUILT_VERSION,
+  seconds: 300,
+  binaries: { temporal: 'github.com/temporalio/cli/cmd/temporal' },
+  variables: { 'github.com/temporalio/cli/temporalcli.Version': BUILT_VERSION },
+});
+
+/** The Temporal CLI, with the development server and the UI. */
 export const temporal: Tool = {
   name: 'temporal',
   version: VERSION,
+  // The server's version is what counts, and conda-forge's build reports no other.
   onPath: {
     command: 'temporal',
     args: ['--version'],
-    pattern: /^temporal version (\S+)/m,
-    accepts: (version) => version === VERSION,
+    pattern: /\(Server (\d+\.\d+\.\d+)/,
+    accepts: atLeast('1.29.1'),
   },
-  source: {
-    kind: 'parcel',
-    file: 'temporal',
-    parcel: goParcel({
-      name: 'temporal',
-      version: VERSION,
-      binaries: { temporal: PACKAGE },
-      seconds: 300,
-      downloads: {
-        x64: release('amd64', 'ddc95e08b0b076efd4ea9733a3f488eb7d2be875f8834e616cd2a37358b4852d'),
-        arm64: release('arm64', 'bd1b0db9f18b051026de8bf6cc1505f2510f14bbb7a8b9a4a91fff46c77454f5'),
-      }[process.arch as string],
-      variables: { 'github.com/temporalio/cli/temporalcli.Version': VERSION },
-    }),
-  },
-  install: `go install ${PACKAGE}@v${VERSION}`,
+  source: { kind: 'packages', packages: [release, conda, build], file: 'temporal' },
 };

@@ -1,4 +1,5 @@
-/** The words of the toolchain: what a tool is, where it may come from, what it reports while it is obtained. */
+/** What a tool is, where it can come from, and what is reported while it is obtained. */
+import type { Platform } from './platform.ts';
 
 export interface Progress {
   readonly tool: string;
@@ -6,23 +7,25 @@ export interface Progress {
   readonly message: string;
   /** Since this tool was asked for. */
   readonly elapsedMs: number;
-  /** How long this usually keeps one processor busy, from its message on. */
+  /** The processor time that this step usually takes. */
   readonly seconds: number;
 }
 
-/** Said of a tool that is missing and waits for others. */
-export const WAITING = 'waits for its turn';
-/** The last that is said of a tool. */
+/** Progress message of a tool that is missing and has not started yet. */
+export const WAITING = 'queued';
+/** The last progress message of a tool. */
 export const READY = 'ready';
 
 export interface ObtainOptions {
-  /** For what others shall run: a program on PATH, known only by the version that it says, will not do. */
+  /** Ignore PATH. An image must not depend on what happens to be installed on the computer that bakes it. */
   readonly pinned?: boolean;
+  /** Where the tool will run. Default: on this computer. */
+  readonly platform?: Platform;
   readonly onProgress?: (progress: Progress) => void;
   readonly signal?: AbortSignal;
 }
 
-/** How to ask a command on PATH for its version, and whether that version will do. */
+/** How to ask a command on PATH for its version, and which versions are good enough. */
 export interface PathProbe {
   readonly command: string;
   readonly args: readonly string[];
@@ -31,20 +34,14 @@ export interface PathProbe {
   readonly accepts: (version: string) => boolean;
 }
 
-/** One file of an official release, with the checksum that its publisher gives and others pin too. */
-export interface Download {
-  readonly url: string;
-  readonly sha256: string;
-  /** Where it goes inside the parcel; an archive names the members to take out of it instead. */
-  readonly to: string | { readonly members: Readonly<Record<string, string>> };
-}
-
-/** What a recipe may use. */
-export interface Kitchen {
+/** What a package can use while it is downloaded or built. */
+export interface BuildContext {
+  /** Where the result will run. */
+  readonly platform: Platform;
   readonly signal: AbortSignal | undefined;
-  /** @param seconds that it usually keeps one processor busy; as making the tool does by default */
+  /** Reports progress. @param seconds processor time that the step usually takes; default: that of the previous step */
   say(message: string, seconds?: number): void;
-  /** Path of another tool, obtained first where necessary. */
+  /** Path of another tool for this computer, obtained first if necessary. */
   need(name: string): Promise<string>;
   run(command: string, args: readonly string[], options?: RunOptions): Promise<string>;
 }
@@ -52,63 +49,67 @@ export interface Kitchen {
 export interface RunOptions {
   readonly cwd?: string;
   readonly env?: Readonly<Record<string, string>>;
-  /** Said while it runs; the command line otherwise. */
+  /** Progress message while it runs. */
   readonly message?: string;
+  /** Let it finish when the build is aborted: an interrupted dpkg has to be repaired by hand. */
+  readonly uninterruptible?: boolean;
 }
 
-/** A folder of files that are made together and cached by the hash of what decides their contents. */
-export interface Parcel {
+/** In order of preference. PyPI and npm come last: most programs there are repackaged by third parties. */
+export const SUPPLIERS = ['release', 'Debian', 'conda-forge', 'Go build', 'Maven', 'PyPI', 'npm'] as const;
+
+/** One way to get a folder of files. The folder is cached under a hash of everything that decides its contents. */
+export interface Package {
   readonly name: string;
   readonly version: string;
-  /** Folder below `go/` of the module that it is built from, if it is. */
-  readonly goModule?: string;
-  /** That making it usually keeps one processor busy. */
+  readonly from: (typeof SUPPLIERS)[number];
+  /** The processor time that making it usually takes. */
   readonly seconds: number;
-  /** Obtains what the ingredients ask for; called before a parcel is made. */
-  readonly prepare?: (kitchen: Kitchen) => Promise<void>;
-  /** Everything that decides the contents: lock files, flags, versions of what it is built with. */
-  ingredients(kitchen: Kitchen): Promise<readonly string[]>;
-  /** Tried first, all of them or none. Empty where no checksum is known from its publisher. */
-  readonly downloads: readonly Download[];
-  /** Builds from the registry into `folder`, verified by a checksum database or lock file. */
-  make(folder: string, kitchen: Kitchen): Promise<void>;
+  /** True if it can be made for another platform than this computer's. */
+  readonly crossPlatform?: boolean;
+  /** Installs what `cacheKey` needs. Called only when the package is about to be made. */
+  readonly prepare?: (context: BuildContext) => Promise<void>;
+  /** What decides the contents besides name, version and platform: lock files, flags, checksums. */
+  cacheKey(context: BuildContext): Promise<readonly string[]>;
+  /** Fills `folder`, which is renamed to `finalFolder` afterwards. */
+  make(folder: string, context: BuildContext, finalFolder: string): Promise<void>;
 }
 
 export type Source =
-  | { readonly kind: 'parcel'; readonly parcel: Parcel; readonly file: string }
-  /** Packages of the computer's own Debian; `file` is what they bring, in so many seconds. */
+  /** The `file` of the first of these packages that is cached or can be made. */
+  | { readonly kind: 'packages'; readonly packages: readonly Package[]; readonly file: string }
+  /** Debian packages that are installed on this computer and bring `file`. */
   | {
-      readonly kind: 'debian';
+      readonly kind: 'apt';
       readonly packages: readonly string[];
       readonly file: string;
       readonly seconds: number;
-    }
-  /** Comes with something else that is installed already. */
-  | { readonly kind: 'present'; readonly locate: () => string | undefined };
+    };
 
 export interface Tool {
   readonly name: string;
+  /** The preferred version. A fallback package can have another one. */
   readonly version: string;
   readonly onPath?: PathProbe;
   readonly source: Source;
-  /** Command that a person can run where the tool cannot be obtained. */
-  readonly install: string;
 }
 
-/** A tool that cannot be had; the message says how to install it by hand. */
+/** A tool that cannot be obtained. The message has the cause for each source, and what the user can do. */
 export class ToolUnavailableError extends Error {
   override readonly name = 'ToolUnavailableError';
   readonly exitCode = 2;
   readonly tool: string;
 
-  constructor(tool: Tool, reason: string, cause?: unknown) {
-    const sentence = `Cannot obtain "${tool.name}" ${tool.version}: ${reason}; install it with: ${tool.install}`;
-    super(sentence, cause === undefined ? undefined : { cause });
+  constructor(tool: Tool, causes: readonly string[], advice: string) {
+    const details = causes.map((cause) => `  ${cause.replaceAll('\n', '\n    ')}`);
+    super(
+      [`Cannot obtain "${tool.name}" ${tool.version}`, ...details, `  To continue, ${advice}.`].join('\n'),
+    );
     this.tool = tool.name;
   }
 }
 
-/** A file whose SHA-256 is not the pinned one; nothing of it is kept. */
+/** A file whose checksum is not the expected one. Nothing of it is kept. */
 export class ChecksumError extends Error {
   override readonly name = 'ChecksumError';
 }

@@ -11,6 +11,5 @@ export const unbound: Tool = {
     pattern: /^Version (\d+\.\d+)/m,
     accepts: (version) => Number(version.split('.')[0]) > 1 || Number(version.split('.')[1]) >= 17,
   },
-  source: { kind: 'parcel', parcel: debianProgram('unbound', 'usr/sbin/unbound', 15), file: 'unbound' },
-  install: 'apt-get install unbound',
+  source: { kind: 'packages', packages: [debianProgram('unbound', 'usr/sbin/unbound', 15)], file: 'unbound' },
 };

@@ -1,18 +1,40 @@
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { goParcel, SANDBOX } from './go-module.ts';
-import type { Download, Tool } from './tool.ts';
+import { goPackage, SANDBOX } from './go-module.ts';
+import { platformName } from './platform.ts';
+import { releasePackage } from './release.ts';
+import type { Tool } from './tool.ts';
 
 const VERSION = '1.8.0';
-const PACKAGE = 'github.com/versity/versitygw/cmd/versitygw';
-
-const release = (processor: string, sha256: string): readonly Download[] => {
-  const folder = `versitygw_v${VERSION}_Linux_${processor}`;
-  const url = `https://github.com/versity/versitygw/releases/download/v${VERSION}/${folder}.tar.gz`;
-  return [{ url, sha256, to: { members: { [`${folder}/versitygw`]: 'versitygw' } } }];
+const RELEASE = `https://github.com/versity/versitygw/releases/download/v${VERSION}`;
+const SHA256: Readonly<Record<string, string>> = {
+  'linux-amd64': '2ba2c734d10d2c4e651d03182cb4b246656bc735a2f282db7b0b73fba6073467',
+  'linux-arm64': 'b34051d33f5a9c457f790896acb7bd7d7e15ad8d92efb70616b924f37e401910',
 };
 
-/** The S3 server: objects on disk. Built, it has the options that are used here only. */
+const release = releasePackage('versitygw', VERSION, (platform) => {
+  const system = platform.os === 'darwin' ? 'Darwin' : 'Linux';
+  const folder = `versitygw_v${VERSION}_${system}_${platform.arch === 'amd64' ? 'x86_64' : platform.arch}`;
+  return [
+    {
+      url: `${RELEASE}/${folder}.tar.gz`,
+      sha256: SHA256[platformName(platform)] ?? { url: `${RELEASE}/checksums.txt` },
+      to: { members: { [`${folder}/versitygw`]: 'versitygw' } },
+    },
+  ];
+});
+
+/** Has only the options that are used here. */
+const build = goPackage({
+  name: 'versitygw',
+  version: VERSION,
+  seconds: 80,
+  module: SANDBOX,
+  binaries: { versitygw: './versitygw' },
+  variables: { 'main.version': `v${VERSION}` },
+});
+
+/** The sandbox's S3 server, which keeps objects on disk. */
 export const versitygw: Tool = {
   name: 'versitygw',
   version: VERSION,
@@ -22,23 +44,7 @@ export const versitygw: Tool = {
     pattern: /^Version\s*:\s*v?(\S+)/m,
     accepts: (version) => version === VERSION,
   },
-  source: {
-    kind: 'parcel',
-    file: 'versitygw',
-    parcel: goParcel({
-      name: 'versitygw',
-      version: VERSION,
-      seconds: 80,
-      downloads: {
-        x64: release('x86_64', '2ba2c734d10d2c4e651d03182cb4b246656bc735a2f282db7b0b73fba6073467'),
-        arm64: release('arm64', 'b34051d33f5a9c457f790896acb7bd7d7e15ad8d92efb70616b924f37e401910'),
-      }[process.arch as string],
-      module: SANDBOX,
-      binaries: { versitygw: './versitygw' },
-      variables: { 'main.version': `v${VERSION}` },
-    }),
-  },
-  install: `go install ${PACKAGE}@v${VERSION}`,
+  source: { kind: 'packages', packages: [release, build], file: 'versitygw' },
 };
 
 /**

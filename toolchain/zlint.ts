@@ -1,7 +1,7 @@
-import { goParcel } from './go-module.ts';
+import { goPackage } from './go-module.ts';
 import type { Tool } from './tool.ts';
 
-const VERSION = '3.7.3';
+const VERSION = '3.6.1';
 const PACKAGE = 'github.com/zmap/zlint/v3/cmd/zlint';
 
 /** Holds certificates up to the RFCs; tests do so with those that zones have. */
@@ -9,9 +9,8 @@ export const zlint: Tool = {
   name: 'zlint',
   version: VERSION,
   source: {
-    kind: 'parcel',
+    kind: 'packages',
     file: 'zlint',
-    parcel: goParcel({ name: 'zlint', version: VERSION, seconds: 10, binaries: { zlint: PACKAGE } }),
+    packages: [goPackage({ name: 'zlint', version: VERSION, seconds: 10, binaries: { zlint: PACKAGE } })],
   },
-  install: `go install ${PACKAGE}@v${VERSION}`,
 };

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { installPackages, missingPackages } from '../../toolchain/debian.ts';
-import type { Kitchen } from '../../toolchain/tool.ts';
+import type { BuildContext } from '../../toolchain/tool.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -22,7 +22,8 @@ function recorder(answer: (args: readonly string[]) => void = () => {}) {
   const asked: string[] = [];
   let running = 0;
   let together = 0;
-  const kitchen: Kitchen = {
+  const context: BuildContext = {
+    platform: { os: 'linux', arch: 'amd64' },
     signal: undefined,
     say: () => {},
     need: () => Promise.reject(new Error('nothing is needed')),
@@ -35,29 +36,29 @@ function recorder(answer: (args: readonly string[]) => void = () => {}) {
       return '';
     },
   };
-  return { kitchen, asked, together: () => together };
+  return { context, asked, together: () => together };
 }
 
 test('packages that are there are not asked for, others are named', async () => {
-  const { kitchen, asked } = recorder();
+  const { context, asked } = recorder();
   assert.deepEqual(await missingPackages(['bash', 'zonewright-none', 'coreutils']), ['zonewright-none']);
-  await installPackages(['bash', 'coreutils'], kitchen);
+  await installPackages(['bash', 'coreutils'], context);
   assert.deepEqual(asked, []);
 });
 
 test('lists are read when an installation fails, and it is tried once more', async () => {
   let failures = 1;
-  const { kitchen, asked } = recorder(([verb]) => {
+  const { context, asked } = recorder(([verb]) => {
     if (verb === 'install' && failures-- > 0) throw new Error('Unable to locate package');
   });
-  await installPackages(['zonewright-none'], kitchen);
+  await installPackages(['zonewright-none'], context);
   const install = 'apt-get install zonewright-none';
   assert.deepEqual([asked[0], asked[1]?.slice(0, 14), asked[2]], [install, 'apt-get update', install]);
 });
 
 test('installations at once follow each other, because apt does not wait for its own lists', async () => {
-  const { kitchen, asked, together } = recorder();
-  await Promise.all(['one', 'two', 'three'].map((name) => installPackages([`zonewright-${name}`], kitchen)));
+  const { context, asked, together } = recorder();
+  await Promise.all(['one', 'two', 'three'].map((name) => installPackages([`zonewright-${name}`], context)));
   assert.equal(asked.length, 3);
   assert.equal(together(), 1);
 });

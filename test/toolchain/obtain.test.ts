@@ -21,15 +21,22 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { locateTool, obtainTool } from '../../toolchain/engine.ts';
 import { fetchJars, parseJarList, readJarList } from '../../toolchain/maven.ts';
 import { runCommand } from '../../toolchain/run.ts';
-import {
-  ChecksumError,
-  type Progress,
-  READY,
-  type Tool,
-  ToolUnavailableError,
-  WAITING,
-} from '../../toolchain/tool.ts';
-import { toyScript, toyTool } from './toy.ts';
+import { condaPackage } from '../../toolchain/conda.ts';
+import { thisPlatform } from '../../toolchain/platform.ts';
+import { type Package, type Progress, READY, type Tool } from '../../toolchain/tool.ts';
+import { toyFrom, toyScript, toyTool } from './toy.ts';
+
+const OTHER = { os: 'linux', arch: process.arch === 'x64' ? 'arm64' : 'amd64' };
+const OTHER_VARIABLE = `ZONEWRIGHT_TOY_LINUX_${OTHER.arch.toUpperCase()}`;
+
+const failing = (script: string): Package => ({
+  name: 'toy',
+  version: '2.1.0',
+  from: 'Go build',
+  seconds: 1,
+  cacheKey: async () => [],
+  make: async (_folder, context) => void (await context.run('/bin/sh', ['-c', script])),
+});
 
 let folder: string;
 let journal: string;
@@ -54,6 +61,8 @@ function putOnPath(name: string, version: string): string {
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'toolchain-'));
   journal = join(folder, 'journal');
+  // Every release in this file is served by the test itself.
+  delete process.env['ZONEWRIGHT_RELEASE_DOWNLOADS'];
   process.env['ZONEWRIGHT_CACHE'] = join(folder, 'cache');
 });
 
@@ -61,6 +70,7 @@ afterEach(() => {
   process.env['PATH'] = path;
   delete process.env['ZONEWRIGHT_CACHE'];
   delete process.env['ZONEWRIGHT_TOY'];
+  delete process.env[OTHER_VARIABLE];
   rmSync(folder, { recursive: true });
 });
 
@@ -78,7 +88,7 @@ describe('obtainTool() looks in order', () => {
     await assert.rejects(obtain(toyTool()), {
       name: 'ToolUnavailableError',
       message:
-        'Cannot obtain "toy" 2.1.0: ZONEWRIGHT_TOY names "/nowhere/toy", which does not exist; install it with: apt-get install toy',
+        'Cannot obtain "toy" 2.1.0\n  ZONEWRIGHT_TOY names "/nowhere/toy", which does not exist\n  To continue, correct or unset ZONEWRIGHT_TOY.',
     });
   });
 
@@ -104,24 +114,59 @@ describe('obtainTool() looks in order', () => {
     assert.equal(await runCommand(first, []), 'toy version 2.1.0\n');
     assert.equal(await obtain(tool), first);
     assert.equal(madeTimes(), 1);
-    assert.deepEqual(await locateTool(tool, none), { origin: 'cache', path: first });
+    assert.deepEqual(await locateTool(tool, none), { origin: 'cache', path: first, version: '2.1.0' });
   });
 
   test('another recipe lies in another folder', async () => {
     assert.notEqual(await obtain(toyTool({ flavour: 'salt' })), await obtain(toyTool({ flavour: 'pepper' })));
   });
 
-  test('a failure names the command that installs the tool', async () => {
-    const tool = toyTool();
-    assert.ok(tool.source.kind === 'parcel');
-    const make = () => Promise.reject(new Error('the registry does not answer\nlong output'));
-    const broken: Tool = { ...tool, source: { ...tool.source, parcel: { ...tool.source.parcel, make } } };
-    await assert.rejects(obtain(broken), {
-      name: 'ToolUnavailableError',
-      message:
-        'Cannot obtain "toy" 2.1.0: the registry does not answer; install it with: apt-get install toy',
+  test('a failure gives the cause for each source and only advice that can work', async () => {
+    process.env['PATH'] = folder;
+    const conda = condaPackage({ name: 'toy', version: '2.1.0', packages: ['toy'], programs: ['toy'] });
+    const tool = toyFrom(conda, failing('echo downloading; echo 403 $0 >&2; exit 1'));
+    const causes = [
+      'Cannot obtain "toy" 2.1.0',
+      '  conda-forge: micromamba is not on PATH',
+      '  Go build: "/bin/sh -c echo downloading; echo 403 $0 >&2; exit 1" exited with code 1',
+      '    downloading',
+      '    403 /bin/sh',
+      '  To continue, install micromamba, or ',
+    ].join('\n');
+    const own = 'set ZONEWRIGHT_TOY to the path of your own copy.';
+    await assert.rejects(obtain(tool), { message: `${causes}put toy 2.1.0 on PATH, or ${own}` });
+    await assert.rejects(obtainTool(tool, none, { pinned: true, onProgress: none }), {
+      message: causes + own,
     });
     assert.deepEqual(cacheEntries(), []);
+  });
+
+  test('a cache that cannot be written names the variable that moves it', async () => {
+    writeFileSync(join(folder, 'cache'), '');
+    await assert.rejects(obtain(toyTool()), { name: 'CacheError', message: /set ZONEWRIGHT_CACHE/ });
+  });
+});
+
+describe('a tool for another platform', () => {
+  const obtainOther = (tool: Tool) => obtainTool(tool, none, { platform: OTHER, onProgress: none });
+
+  test('is never the one of this computer, from whatever source', async () => {
+    const own = await obtain(toyTool({ journal }));
+    process.env['ZONEWRIGHT_TOY'] = own;
+    const onPath = putOnPath('bin', '2.1.0');
+    assert.ok(![own, onPath].includes(await obtainOther(toyTool({ journal }))));
+    assert.equal(madeTimes(), 2);
+  });
+
+  test('has a variable of its own', async () => {
+    process.env[OTHER_VARIABLE] = folder;
+    assert.equal(await obtainOther(toyTool()), folder);
+  });
+
+  test('is refused if it can only be made on that platform', async () => {
+    await assert.rejects(obtainOther(toyFrom(failing('true'))), {
+      message: new RegExp(`needs a linux-${OTHER.arch} computer[^]*set ${OTHER_VARIABLE} to`),
+    });
   });
 });
 
@@ -174,7 +219,12 @@ describe('an official release', () => {
     writeFileSync(join(folder, 'release', 'toy-linux'), toyScript('2.1.0'), { mode: 0o755 });
     await runCommand('tar', ['-czf', join(folder, 'toy.tar.gz'), '-C', folder, 'release']);
     archive = readFileSync(join(folder, 'toy.tar.gz'));
-    server = createServer((_request, response) => response.end(archive)).listen(0, '127.0.0.1');
+    const sums = `${'1'.repeat(64)}  other.tar.gz\n${sha256()}  toy.tar.gz\n`;
+    const texts: Record<string, string> = { '/SUMS': sums, '/bare': sha256(), '/wrong': '2'.repeat(64) };
+    server = createServer((request, response) => response.end(texts[request.url ?? ''] ?? archive)).listen(
+      0,
+      '127.0.0.1',
+    );
     await once(server, 'listening');
   });
   afterEach(() => server.close());
@@ -187,16 +237,33 @@ describe('an official release', () => {
 
   test('is refused when it is not, and nothing is built in its place', async () => {
     const downloads = [{ url: url(), sha256: '0'.repeat(64), to }];
-    await assert.rejects(obtain(toyTool({ journal, downloads })), (error: unknown) => {
-      assert.ok(error instanceof ToolUnavailableError && error.cause instanceof ChecksumError);
-      assert.match(error.message, new RegExp(`its SHA-256 is ${sha256()}, expected 0{64}`));
-      return true;
+    await assert.rejects(obtain(toyTool({ journal, downloads })), {
+      name: 'ToolUnavailableError',
+      message: new RegExp(`the SHA-256 of ${url()} is ${sha256()}, expected 0{64}`),
     });
     assert.equal(madeTimes(), 0);
     assert.deepEqual(cacheEntries(), []);
   });
 
-  test('is passed over when its server does not answer, which is said', async () => {
+  test("is checked against its maker's checksum file if none is pinned", async () => {
+    const checkedBy = (file: string) =>
+      obtain(
+        toyTool({ journal, downloads: [{ url: url(), sha256: { url: new URL(file, url()).href }, to }] }),
+      );
+    for (const file of ['SUMS', 'bare'])
+      assert.equal(await runCommand(await checkedBy(file), []), 'toy version 2.1.0\n');
+    await assert.rejects(checkedBy('wrong'), /expected 2{64}/);
+    assert.equal(madeTimes(), 0);
+  });
+
+  test('is not asked for when release downloads are switched off', async () => {
+    process.env['ZONEWRIGHT_RELEASE_DOWNLOADS'] = 'off';
+    server.on('request', () => assert.fail('the release was asked for'));
+    await obtain(toyTool({ journal, downloads: [{ url: url(), sha256: sha256(), to }] }));
+    assert.equal(madeTimes(), 1);
+  });
+
+  test('is passed over when its server does not answer', async () => {
     const address = url();
     const downloads = [{ url: address, sha256: sha256(), to }];
     server.close();
@@ -207,9 +274,8 @@ describe('an official release', () => {
     assert.equal(await runCommand(got, []), 'toy version 2.1.0\n');
     assert.equal(madeTimes(), 1);
     assert.ok(said.every(({ tool: name }) => name === 'toy'));
-    const [first, second, third, last] = said.map(({ message }) => message);
-    assert.deepEqual([first, second, last], [WAITING, `downloading ${address}`, READY]);
-    assert.match(third ?? '', /^no official release within reach/);
+    assert.ok(said.some(({ message }) => message === 'downloading release 2.1.0'));
+    assert.equal(said.at(-1)?.message, READY);
     assert.ok(said.every(({ elapsedMs }, at) => elapsedMs >= (said[at - 1]?.elapsedMs ?? 0)));
   });
 });
@@ -217,8 +283,14 @@ describe('an official release', () => {
 test('Maven fetches jars, and one that is not the listed one is refused', async () => {
   const path = 'io/perfmark/perfmark-api/0.27.0/perfmark-api-0.27.0.jar';
   const listed = parseJarList(readJarList('temporal-test-server')).find((jar) => jar.path === path);
-  const kitchen = { signal: undefined, say: none, need: async () => 'mvn', run: runCommand };
-  const refused = fetchJars([{ path, sha256: '0'.repeat(64) }], folder, kitchen);
+  const context = {
+    platform: thisPlatform(),
+    signal: undefined,
+    say: none,
+    need: async () => 'mvn',
+    run: runCommand,
+  };
+  const refused = fetchJars([{ path, sha256: '0'.repeat(64) }], folder, context);
   const message = `Cannot use "${path}": its SHA-256 is ${listed?.sha256}, expected ${'0'.repeat(64)}`;
   await assert.rejects(refused, { name: 'ChecksumError', message });
 });

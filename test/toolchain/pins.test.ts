@@ -3,20 +3,25 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { environmentVariable } from '../../toolchain/engine.ts';
-import { obtain, obtainAll, status, TOOLS } from '../../toolchain/index.ts';
+import { obtain, obtainAll, OPTIONAL_TOOLS, status, TOOLS } from '../../toolchain/index.ts';
+import type { GoPackage } from '../../toolchain/go-module.ts';
+import { kubernetesTools } from '../../toolchain/kubernetes.ts';
+import type { ReleasePackage } from '../../toolchain/release.ts';
 import { runCommand } from '../../toolchain/run.ts';
-import type { Tool } from '../../toolchain/tool.ts';
+import { SUPPLIERS, type Tool } from '../../toolchain/tool.ts';
 
 const folder = join(import.meta.dirname, '../../toolchain');
 const read = (...parts: string[]) => readFileSync(join(folder, ...parts), 'utf8');
 
-const parcels = new Set(
-  Object.values(TOOLS).flatMap(({ source }: Tool) => (source.kind === 'parcel' ? [source.parcel] : [])),
-);
+const packagesOf = ({ source }: Tool) => (source.kind === 'packages' ? source.packages : []);
+const tools: Tool[] = [...Object.values(TOOLS), ...Object.values(kubernetesTools('1.36.3'))];
+const packages = new Set(tools.flatMap(packagesOf));
+const downloadsOf = (tool: Tool, arch: string) =>
+  (packagesOf(tool)[0] as ReleasePackage).downloads({ os: 'linux', arch });
 
 for (const name of readdirSync(join(folder, 'go'))) {
   test(`the Go module of ${name} is pinned and verified`, () => {
-    const built = [...parcels].filter(({ goModule }) => goModule === name);
+    const built = [...packages].filter((one) => (one as GoPackage).goModule === name);
     assert.ok(built.length > 0, `no tool is made from go/${name}`);
     const sums = read('go', name, 'go.sum').trim().split('\n');
     assert.ok(sums.every((line) => /^\S+ v\S+ h1:[\w+/]{43}=$/.test(line)));
@@ -56,57 +61,60 @@ test('the jars of the test server are listed with their version', () => {
   assert.ok(jars.every(({ sha256 }) => /^[0-9a-f]{64}$/.test(sha256)));
 });
 
-test('Kubernetes is taken from its official release where that can be reached', () => {
-  const { source, version } = TOOLS.kubelet;
-  assert.ok(source.kind === 'parcel');
-  const { downloads } = source.parcel;
-  const folder = `https://dl.k8s.io/release/v${version}/bin/linux/${process.arch === 'x64' ? 'amd64' : 'arm64'}`;
-  const binaries = ['apiserver', 'controller-manager', 'proxy', 'scheduler'].map((name) => `kube-${name}`);
+test('Kubernetes of any version comes from its official release, by a checksum', () => {
+  const names = [
+    'kube-apiserver',
+    'kube-controller-manager',
+    'kube-proxy',
+    'kube-scheduler',
+    'kubectl',
+    'kubelet',
+  ];
+  const downloads = downloadsOf(kubernetesTools('1.35.7').kubelet, 'arm64');
   assert.deepEqual(
     downloads.map(({ url }) => url).toSorted(),
-    [...binaries, 'kubectl', 'kubelet'].map((name) => `${folder}/${name}`),
+    names.map((name) => `https://dl.k8s.io/release/v1.35.7/bin/linux/arm64/${name}`),
   );
-  assert.ok(downloads.every(({ sha256 }) => /^[0-9a-f]{64}$/.test(sha256)));
+  for (const { url, sha256 } of downloads) assert.deepEqual(sha256, { url: `${url}.sha256` });
 });
 
-test('whatever a zone runs is pinned for both architectures', async (t) => {
-  const { arch } = process;
-  t.after(() => Object.defineProperty(process, 'arch', { value: arch }));
-  for (const [other, name] of Object.entries({ x64: 'amd64', arm64: 'arm64' })) {
-    Object.defineProperty(process, 'arch', { value: other });
-    for (const tool of ['etcd', 'kubernetes']) {
-      const module = (await import(`${join(folder, tool)}.ts?${other}`)) as Record<string, Tool>;
-      for (const { source } of Object.values(module)) {
-        assert.ok(source.kind === 'parcel');
-        const { downloads } = source.parcel;
-        assert.ok(
-          downloads.length > 0 && downloads.every(({ url }) => url.includes(name)),
-          `${tool}, ${name}`,
-        );
+test('what a zone runs by default is pinned for both architectures', () => {
+  for (const arch of ['amd64', 'arm64']) {
+    for (const tool of [
+      TOOLS.etcd,
+      TOOLS.coredns,
+      TOOLS['oauth2-proxy'],
+      kubernetesTools('1.36.3').kubelet,
+    ]) {
+      const downloads = downloadsOf(tool, arch);
+      assert.ok(downloads.length > 0, tool.name);
+      for (const { url, sha256 } of downloads) {
+        assert.ok(url.includes(arch), url);
+        assert.match(String(sha256), /^[0-9a-f]{64}$/, url);
       }
     }
   }
 });
 
-test('what takes long to build is taken from its official release where that can be reached', () => {
-  for (const { name, seconds, goModule, downloads } of parcels) {
-    // Nobody waits for what a bench alone compares with, or the gate alone runs.
-    if (seconds < 60 || process.arch !== 'x64' || ['argo-rollouts', 'add-ons'].includes(name)) continue;
-    assert.equal(downloads.length > 0, goModule !== undefined, name);
+test("a tool's sources are in order of preference, and a long build is never the first", () => {
+  for (const tool of tools) {
+    const ranks = packagesOf(tool).map(({ from }) => SUPPLIERS.indexOf(from));
+    assert.deepEqual(
+      ranks,
+      ranks.toSorted((a, b) => a - b),
+      tool.name,
+    );
+    const [first] = packagesOf(tool);
+    const isLongBuild = first?.from === 'Go build' && first.seconds >= 60;
+    assert.ok(!isLongBuild || OPTIONAL_TOOLS.some((name) => name === tool.name), tool.name);
   }
 });
 
-test('every tool has its own environment variable and a command that installs it', () => {
-  const variables = Object.keys(TOOLS).map(environmentVariable);
+test('every tool has its own environment variable', () => {
+  const variables = Object.keys(TOOLS).map((name) => environmentVariable(name));
   assert.equal(new Set(variables).size, variables.length);
   assert.equal(environmentVariable('kube-apiserver'), 'ZONEWRIGHT_KUBE_APISERVER');
-  for (const [key, tool] of Object.entries(TOOLS)) {
-    assert.equal(tool.name, key);
-    assert.match(
-      tool.install,
-      /^(apt-get install|curl -f|git clone|go install|mmdebstrap|npm ci|python3 -m venv)/,
-    );
-  }
+  for (const [key, tool] of Object.entries(TOOLS)) assert.equal(tool.name, key);
 });
 
 test('status() lists every tool and obtains none', async () => {
@@ -124,7 +132,6 @@ test('containerd is the one that machines run, and unbound runs with libraries o
   assert.match(await runCommand(unbound, ['-V']), /^Version 1\.(1[7-9]|[2-9]\d)\./);
 });
 
-test('obtain() finds the Node that runs this, also by its variable', async () => {
-  assert.match(await obtain('node'), /\/node$/);
-  assert.deepEqual(await obtainAll(['node']), { node: await obtain('node') });
+test('the Node for images is the pinned version', async () => {
+  assert.equal(await runCommand(await obtain('node'), ['--version']), `v${TOOLS.node.version}\n`);
 });

@@ -3,7 +3,8 @@ import { appendFileSync, chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { obtainTool } from '../../toolchain/engine.ts';
-import type { Download, Tool } from '../../toolchain/tool.ts';
+import { type Download, releasePackage } from '../../toolchain/release.ts';
+import type { Package, Tool } from '../../toolchain/tool.ts';
 
 export interface ToyOptions {
   readonly downloads?: readonly Download[];
@@ -16,36 +17,35 @@ export interface ToyOptions {
 export const toyScript = (version: string): string => `#!/bin/sh\necho "toy version ${version}"\n`;
 
 export function toyTool({ downloads = [], journal, delayMs = 0, flavour = 'plain' }: ToyOptions = {}): Tool {
-  return {
+  const build: Package = {
     name: 'toy',
     version: '2.1.0',
-    onPath: {
-      command: 'toy',
-      args: ['--version'],
-      pattern: /^toy version (\S+)/m,
-      accepts: (version) => version === '2.1.0',
+    from: 'Go build',
+    seconds: 1,
+    crossPlatform: true,
+    cacheKey: async () => [flavour],
+    make: async (folder) => {
+      if (journal) appendFileSync(journal, 'made\n');
+      writeFileSync(join(folder, 'half'), 'half made');
+      await sleep(delayMs);
+      writeFileSync(join(folder, 'toy'), toyScript('2.1.0'));
+      chmodSync(join(folder, 'toy'), 0o755);
     },
-    source: {
-      kind: 'parcel',
-      file: 'toy',
-      parcel: {
-        name: 'toy',
-        version: '2.1.0',
-        seconds: 1,
-        downloads,
-        ingredients: async () => [flavour],
-        make: async (folder) => {
-          if (journal) appendFileSync(journal, 'made\n');
-          writeFileSync(join(folder, 'half'), 'half made');
-          await sleep(delayMs);
-          writeFileSync(join(folder, 'toy'), toyScript('2.1.0'));
-          chmodSync(join(folder, 'toy'), 0o755);
-        },
-      },
-    },
-    install: 'apt-get install toy',
   };
+  return toyFrom(...(downloads.length > 0 ? [releasePackage('toy', '2.1.0', () => downloads)] : []), build);
 }
+
+export const toyFrom = (...packages: Package[]): Tool => ({
+  name: 'toy',
+  version: '2.1.0',
+  onPath: {
+    command: 'toy',
+    args: ['--version'],
+    pattern: /^toy version (\S+)/m,
+    accepts: (version) => version === '2.1.0',
+  },
+  source: { kind: 'packages', packages, file: 'toy' },
+});
 
 if (import.meta.main) {
   const [journal = '', delayMs = '0'] = process.argv.slice(2);

@@ -1,5 +1,5 @@
 /** Lets only so many run at a time, the others in the order in which they came. */
-export class Turns {
+export class Semaphore {
   readonly #waiting: (() => void)[] = [];
   #free: number;
 

@@ -1,0 +1,69 @@
+/** Commands that build tools: they cannot end this process, and do not outlive it. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { identityOf, isAlive } from '../../toolchain/process-identity.ts';
+import { runCommand } from '../../toolchain/run.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'zonewright-run-'));
+after(() => rmSync(folder, { recursive: true }));
+
+/** Starts a child of its own, as `go build` does, and writes that child's pid to the file. */
+const WITH_CHILD = 'sleep 600 & echo $! > "$0.new"; mv "$0.new" "$0"; wait';
+
+async function grandchild(file: string) {
+  while (!existsSync(file)) await sleep(10);
+  const identity = identityOf(Number(readFileSync(file, 'utf8')));
+  assert.ok(identity && isAlive(identity));
+  return identity;
+}
+
+/** A parent in a process group of its own, so that a failure of these tests cannot reach the test runner. */
+function parentOf(...args: string[]) {
+  const script = `const { runCommand } = await import(${JSON.stringify(import.meta.resolve('../../toolchain/run.ts'))});
+    await runCommand('sh', ${JSON.stringify(['-c', ...args])}).catch((error) => console.log(error.message));`;
+  return spawn(process.execPath, ['--input-type=module', '-e', script], { detached: true });
+}
+
+test('a command that signals its process group does not end its parent', async () => {
+  const parent = parentOf('kill -HUP 0');
+  let said = '';
+  parent.stdout.on('data', (chunk) => (said += chunk));
+  assert.deepEqual(await once(parent, 'close'), [0, null]);
+  assert.match(said, /was ended by SIGHUP/);
+});
+
+test('an abort ends the command and its children', { timeout: 60_000 }, async () => {
+  const file = join(folder, 'aborted');
+  const controller = new AbortController();
+  const running = runCommand('sh', ['-c', WITH_CHILD, file], { signal: controller.signal });
+  const child = await grandchild(file);
+  controller.abort();
+  await assert.rejects(running, { name: 'AbortError' });
+  while (isAlive(child)) await sleep(10);
+});
+
+test('a command ends when its parent is killed', { timeout: 60_000 }, async () => {
+  const file = join(folder, 'orphaned');
+  const parent = parentOf(WITH_CHILD, file);
+  const child = await grandchild(file);
+  parent.kill('SIGKILL');
+  while (isAlive(child)) await sleep(10);
+});
+
+test('an uninterruptible command finishes after an abort', async () => {
+  const file = join(folder, 'finished');
+  const controller = new AbortController();
+  const running = runCommand('sh', ['-c', 'sleep 0.3; touch "$0"', file], {
+    signal: controller.signal,
+    uninterruptible: true,
+  });
+  controller.abort();
+  await assert.rejects(running, { name: 'AbortError' });
+  assert.ok(existsSync(file));
+});

@@ -1,0 +1,40 @@
+/** Gives a package what it needs to be made, and repeats its progress while a step takes long. */
+import { outlook } from './outlook.ts';
+import { thisPlatform } from './platform.ts';
+import { runCommand } from './run.ts';
+import type { BuildContext, ObtainOptions, Progress, Tool } from './tool.ts';
+
+const REPEAT_MS = 5_000;
+const reportToStderr = outlook((line) => void process.stderr.write(`tools: ${line}\n`));
+
+/** `close` ends the progress reports. */
+export function openBuildContext(
+  { name, source }: Tool,
+  options: ObtainOptions,
+  need: BuildContext['need'],
+): { context: BuildContext; close: () => void } {
+  const began = performance.now();
+  const report = options.onProgress ?? reportToStderr;
+  // Tools that come in one package, such as the Kubernetes programs, are reported once.
+  const tool = source.kind === 'packages' ? (source.packages[0]?.name ?? name) : name;
+  let current: Pick<Progress, 'message' | 'seconds'> | undefined;
+  const tell = (): void => {
+    if (current) report({ tool, ...current, elapsedMs: performance.now() - began });
+  };
+  const timer = setInterval(tell, REPEAT_MS).unref();
+  const say = (message: string, seconds = current?.seconds ?? 0): void => {
+    current = { message, seconds };
+    tell();
+  };
+  const context: BuildContext = {
+    platform: options.platform ?? thisPlatform(),
+    signal: options.signal,
+    say,
+    need,
+    run: (command, args, run = {}) => {
+      if (run.message) say(run.message);
+      return runCommand(command, args, { ...run, signal: options.signal });
+    },
+  };
+  return { context, close: () => clearInterval(timer) };
+}

@@ -1,0 +1,127 @@
+/** Downloads a program from its maker's release. A file with a wrong SHA-256 is never used. */
+import { createHash } from 'node:crypto';
+import { chmodSync, createWriteStream, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { Readable, Transform } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import type { Platform } from './platform.ts';
+import { type BuildContext, ChecksumError, type Package } from './tool.ts';
+
+const CONNECT_TIMEOUT_MS = 3_000;
+
+/** One file of a release. */
+export interface Download {
+  readonly url: string;
+  /** Pinned here where it is known. Otherwise the address of the checksum file that the maker publishes. */
+  readonly sha256: string | { readonly url: string };
+  /** Its path in the package. For an archive: the members to take out, each with its path in the package. */
+  readonly to: string | { readonly members: Readonly<Record<string, string>> };
+}
+
+export interface ReleasePackage extends Package {
+  readonly downloads: (platform: Platform) => readonly Download[];
+}
+
+export function releasePackage(
+  name: string,
+  version: string,
+  downloads: ReleasePackage['downloads'],
+): ReleasePackage {
+  return {
+    name,
+    version,
+    from: 'release',
+    seconds: 15,
+    crossPlatform: true,
+    downloads,
+    cacheKey: async ({ platform }) => [JSON.stringify(downloads(platform))],
+    make: async (folder, context) => {
+      if (process.env['ZONEWRIGHT_RELEASE_DOWNLOADS'] === 'off')
+        throw new Error('switched off by ZONEWRIGHT_RELEASE_DOWNLOADS=off');
+      context.say(`downloading release ${version}`);
+      for (const download of downloads(context.platform)) await take(download, folder, context);
+    },
+  };
+}
+
+async function take({ url, sha256, to }: Download, folder: string, context: BuildContext): Promise<void> {
+  const expected = typeof sha256 === 'string' ? sha256 : await publishedChecksum(sha256.url, url, context);
+  if (typeof to === 'string') {
+    await downloadFile(url, expected, join(folder, to), context);
+    chmodSync(join(folder, to), 0o755);
+    return;
+  }
+  const archive = join(folder, '.archive');
+  await downloadFile(url, expected, archive, context);
+  await extractMembers(archive, to.members, folder, context);
+  rmSync(archive);
+}
+
+/** Takes files out of a tar archive, with options that the tar of macOS has too. */
+export async function extractMembers(
+  archive: string,
+  members: Readonly<Record<string, string>>,
+  folder: string,
+  context: BuildContext,
+): Promise<void> {
+  const unpacked = join(folder, '.unpacked');
+  mkdirSync(unpacked);
+  await context.run('tar', ['-xf', archive, '--no-same-owner', '-C', unpacked, ...Object.keys(members)]);
+  for (const [member, to] of Object.entries(members)) {
+    mkdirSync(dirname(join(folder, to)), { recursive: true });
+    renameSync(join(unpacked, member), join(folder, to));
+  }
+  rmSync(unpacked, { recursive: true });
+}
+
+/** A checksum file holds one bare checksum, or lines of `<checksum>  <file name>`. */
+async function publishedChecksum(url: string, fileUrl: string, context: BuildContext): Promise<string> {
+  const text = await get(url, context, (response) => response.text());
+  for (const line of text.trim().split('\n')) {
+    const [checksum = '', name] = line.trim().split(/\s+\*?/);
+    const isOurs = name === undefined || basename(name) === basename(fileUrl);
+    if (isOurs && /^[0-9a-f]{64}$/.test(checksum)) return checksum;
+  }
+  throw new Error(`${url} has no checksum of ${basename(fileUrl)}`);
+}
+
+async function downloadFile(url: string, sha256: string, to: string, context: BuildContext): Promise<void> {
+  const hash = createHash('sha256');
+  const hashing = new Transform({
+    transform(chunk: Buffer, _encoding, done) {
+      hash.update(chunk);
+      done(null, chunk);
+    },
+  });
+  mkdirSync(dirname(to), { recursive: true });
+  await get(url, context, ({ body }) => pipeline(Readable.from(body ?? []), hashing, createWriteStream(to)));
+  const actual = hash.digest('hex');
+  if (actual !== sha256) throw new ChecksumError(`the SHA-256 of ${url} is ${actual}, expected ${sha256}`);
+}
+
+interface Answer {
+  readonly body: AsyncIterable<Uint8Array> | null;
+  text(): Promise<string>;
+}
+
+async function get<T>(url: string, context: BuildContext, read: (answer: Answer) => Promise<T>): Promise<T> {
+  // undici brings proxy support, but does not load on Node 20, where the launcher uses this code to get a newer Node.
+  const undici = Number.parseInt(process.versions.node) >= 22 ? await import('undici') : undefined;
+  const dispatcher = undici && new undici.EnvHttpProxyAgent({ connect: { timeout: CONNECT_TIMEOUT_MS } });
+  const signal = context.signal ?? null;
+  try {
+    const response = await (undici && dispatcher
+      ? undici.fetch(url, { dispatcher, signal })
+      : fetch(url, { signal }));
+    if (!response.ok) throw new Error(`status ${response.status}`);
+    return await read(response);
+  } catch (error) {
+    // `fetch` only says that it failed; the reason is in the cause.
+    const { message, cause } = error as Error;
+    throw new Error(`cannot download ${url}: ${cause instanceof Error ? cause.message : message}`, {
+      cause: error,
+    });
+  } finally {
+    await dispatcher?.destroy();
+  }
+}

@@ -1,0 +1,26 @@
+/** Gets a Node that can run zonewright, for the launcher. This file and all that it imports must work on Node 20. */
+import { condaPackage } from './conda.ts';
+import { obtainTool } from './engine.ts';
+import { node, nodeFromNpm, nodeRelease } from './node.ts';
+import { atLeast } from './on-path.ts';
+import type { Tool } from './tool.ts';
+
+const FILE = 'bin/node';
+
+const conda = condaPackage({
+  name: 'node',
+  version: '24.16.0',
+  packages: ['nodejs'],
+  programs: [FILE],
+  keepEnvironment: true,
+});
+
+const runtime: Tool = {
+  name: 'node',
+  version: node.version,
+  onPath: { command: 'node', args: ['--version'], pattern: /^v(\S+)/, accepts: atLeast('22.19') },
+  source: { kind: 'packages', packages: [nodeRelease, conda, nodeFromNpm], file: FILE },
+};
+
+/** @returns path of the executable @throws {ToolUnavailableError} */
+export const obtainNode = (): Promise<string> => obtainTool(runtime, () => undefined);
