@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { rootVolume } from './volume.ts';
-import { proxy, text } from './zone/fields.ts';
+import { proxy, supportedKubernetesVersion, text } from './zone/fields.ts';
 
 const absolutePath = text(
   /^\/(?!.*\/\.{1,2}(\/|$))(?!.*\/\/).*[^/]$/,
@@ -56,10 +56,7 @@ const architecture = z.enum(['x86_64', 'arm64']).default('x86_64');
 
 const unitSchema = z.strictObject({ path: unitPath, enable: z.boolean().default(false) });
 
-/**
- * What an image is made of: `recipe.yaml` of a recipe folder. The same schema is what the archive carries as
- * `recipe.json`, so that the machine reads exactly what was checked here.
- */
+/** What an image is made of. The archive carries it as `recipe.json`, so that the builder reads exactly what was checked. */
 export const recipeSchema = z.strictObject({
   name: text(
     /^[a-z][a-z0-9-]{0,39}$/,
@@ -70,7 +67,7 @@ export const recipeSchema = z.strictObject({
     .optional()
     .meta({
       description:
-        'The AMI to start from: its id, the name of one of this account, or owner/name; absent: that of the context.',
+        'The AMI to start from: its id, the name of one of this account, or owner/name; default: the sourceImage of the context, or else the official Debian 12.',
     }),
   architecture,
   instanceType: text(/^[a-z0-9-]+\.[a-z0-9-]+$/, 'an instance type, e.g. "m6i.large"'),
@@ -103,6 +100,23 @@ export const recipeSchema = z.strictObject({
     .prefault({}),
 });
 
+/** The name of the recipe for a zone's machines that comes with zonewright. */
+export const BUILTIN_RECIPE = 'builtin:zone';
+
+/** `recipe.yaml` as a user writes it, with the settings that it inherits filled in. */
+export const recipeFileSchema = recipeSchema.extend({
+  extends: z
+    .literal(BUILTIN_RECIPE, { error: `"${BUILTIN_RECIPE}"` })
+    .optional()
+    .meta({
+      description:
+        'Adds to the built-in recipe, from which name, architecture and instanceType are inherited.',
+    }),
+  kubernetes: supportedKubernetesVersion.optional().meta({
+    description: 'Version of the Kubernetes tools. A zone file and --kubernetes override it.',
+  }),
+});
+
 export type Recipe = z.output<typeof recipeSchema>;
 export type RecipeFile = Recipe['files'][number];
 
@@ -115,11 +129,10 @@ export const kubernetesOf = ({ test }: Pick<Recipe, 'test'>): string | undefined
 /** What a recipe takes from elsewhere: as far as it can be read, whatever else is wrong with the recipe. */
 export const recipeSources = z
   .object({
-    architecture: architecture.catch('x86_64'),
     files: z.array(fileSchema.nullable().catch(null)).catch([]),
     units: z.array(unitSchema.nullable().catch(null)).catch([]),
     install: folderPath.optional().catch(undefined),
   })
-  .catch({ architecture: 'x86_64', files: [], units: [], install: undefined });
+  .catch({ files: [], units: [], install: undefined });
 
 export type RecipeSources = z.output<typeof recipeSources>;

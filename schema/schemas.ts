@@ -4,14 +4,14 @@ import { notifySchema } from '../clients/notify/settings.ts';
 import { policySchema } from '../clients/slack/policy.ts';
 import { contextSchema } from '../domain/context.ts';
 import { priceListSchema } from '../domain/prices.ts';
-import { recipeSchema } from '../domain/recipe.ts';
+import { recipeFileSchema } from '../domain/recipe.ts';
 import { servicesSchema } from '../domain/services/spec.ts';
 import { zoneFileSchema } from '../domain/zone/spec.ts';
 
 const files = {
   zone: zoneFileSchema,
   services: servicesSchema,
-  recipe: recipeSchema,
+  recipe: recipeFileSchema.partial({ name: true, instanceType: true }),
   context: contextSchema,
   'slack-policy': policySchema,
   notify: notifySchema,

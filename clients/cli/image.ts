@@ -1,5 +1,6 @@
 /** `zonewright image`: bake images from recipes, look at them, remove them. */
 import type { Command } from 'commander';
+import { DEFAULT_KUBERNETES } from '../../domain/zone/versions.ts';
 import type { BakeWishes } from '../requests/bake-ami.ts';
 import { table, verb } from '../terminal/output.ts';
 import { addCollectCommand, addRemoveCommand, withUsers } from './image-remove.ts';
@@ -18,7 +19,11 @@ const addBakeCommand = (image: Command): Command =>
   startsOperation(
     image
       .command('bake')
-      .argument('<recipe-folder>')
+      .argument('<recipe-folder>', 'a folder with a recipe.yaml, or builtin:zone')
+      .option(
+        '--kubernetes <version>',
+        `version of Kubernetes (default: the recipe's, or ${DEFAULT_KUBERNETES})`,
+      )
       .option('--log', 'also print what the machines of the bake write')
       .option('--source <image>', 'id or name of the AMI for recipes that name none')
       .option('--instance-type <type>', "of the builder, in place of the recipe's")

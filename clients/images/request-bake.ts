@@ -11,7 +11,7 @@ import type { ToolResolver } from '../recipes/sources.ts';
 import { packRecipe, type PackedRecipe } from '../recipes/pack.ts';
 import { uploadRecipe } from '../recipes/upload.ts';
 import { findVerified, type BakedImage } from './catalog.ts';
-import { findSourceImage, type SourceImage } from './source-image.ts';
+import { debianImage, findSourceImage, type SourceImage } from './source-image.ts';
 
 export interface BakeRequest {
   readonly workflowId: string;
@@ -40,7 +40,9 @@ export interface BakeRequestOptions extends Builder {
   readonly folder: string;
   readonly resolveTool: ToolResolver;
   readonly extras?: readonly Extra[];
-  /** The AMI for recipes that name none, as `findSourceImage` takes it. */
+  /** Version of the Kubernetes tools. Default: the recipe's own, or else `DEFAULT_KUBERNETES`. */
+  readonly kubernetes?: string | undefined;
+  /** The AMI for recipes that name none, as `findSourceImage` takes it. Default: Debian's official image. */
   readonly defaultSource?: string;
   readonly onProgress?: (what: string) => void;
 }
@@ -52,17 +54,9 @@ export async function requestBake(
 ): Promise<BakeRequest> {
   const { folder, resolveTool, extras = [], defaultSource, onProgress = () => undefined } = options;
   onProgress('packing the recipe');
-  const packed = await packRecipe(folder, { resolveTool, extras });
+  const packed = await packRecipe(folder, { resolveTool, extras, kubernetes: options.kubernetes });
   const { recipe, lacks, digest, archiveSha256 } = packed;
-  const source = recipe.source?.image ?? defaultSource;
-  if (source === undefined) {
-    const issue = {
-      path: 'source.image',
-      value: undefined,
-      expected: 'an AMI by name or id: the context has no default',
-    };
-    throw new InvalidInput(`${folder}/recipe.yaml`, [issue]);
-  }
+  const source = recipe.source?.image ?? defaultSource ?? debianImage(recipe.architecture);
   const { name, architecture, rootVolume, options: imageOptions } = recipe;
   const { instanceType = recipe.instanceType, availabilityZone: place } = options;
   const builder = { instanceType, ...(place === undefined ? {} : { availabilityZone: place }) };

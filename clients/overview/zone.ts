@@ -5,7 +5,7 @@ import type { Question } from '../../domain/explain.ts';
 import type { ClusterState } from '../../domain/cluster.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { reachOf, type ZoneReach } from '../../domain/zone/reach.ts';
-import { KUBERNETES_VERSIONS } from '../../domain/zone/versions.ts';
+import { COMPONENT_VERSIONS } from '../../domain/zone/versions.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { withTemporal } from '../../connections/session.ts';
@@ -76,11 +76,10 @@ export async function lookOver(context: ZonewrightContext, manifest: ZoneManifes
       !operations.some(({ type, id }) => type.startsWith('Node') && id.endsWith(`-${machine}`)),
   );
   const services = ground === undefined ? [] : servicesOf(ground, cluster?.nodes);
-  const etcd = KUBERNETES_VERSIONS[spec.kubernetes.version]?.etcd;
   const [backups, retention] = stored ?? [];
   return {
     ...(state === 'active' ? diagnose(settled, cluster, services) : {}),
-    versions: { kubernetes: spec.kubernetes.version, ...(etcd === undefined ? {} : { etcd }) },
+    versions: { kubernetes: spec.kubernetes.version, etcd: COMPONENT_VERSIONS.etcd },
     addresses: reachOf(manifest),
     ...{ machines, services, ...names },
     backups: {

@@ -2,20 +2,20 @@ import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { byPath, canonicalListing } from '../../domain/archive.ts';
-import { parse } from '../../domain/parse.ts';
-import { recipeSchema, recipeSources, EXTRAS, type Extra, type Recipe } from '../../domain/recipe.ts';
-import { together } from '../../domain/together.ts';
-import { cacheRoot } from '../../toolchain/cache-folder.ts';
-import { readYamlFile } from '../yaml-file.ts';
+import { EXTRAS, type Extra, type Recipe } from '../../domain/recipe.ts';
+import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
 import { FileHashes } from './hashes.ts';
 import type { ArchiveSource } from './possible.ts';
-import { checkSources, collectSources, type SourceOptions, type ToolResolver } from './sources.ts';
+import { readRecipe } from './read-recipe.ts';
+import { collectSources, type ToolResolver } from './sources.ts';
 import { writeArchive, type EntryToWrite } from './write-archive.ts';
 
 export interface PackOptions {
   readonly resolveTool: ToolResolver;
   /** What the image is to have besides what every image has. */
   readonly extras?: readonly Extra[];
+  /** Version of the Kubernetes tools. Default: the recipe's own, or else `DEFAULT_KUBERNETES`. */
+  readonly kubernetes?: string | undefined;
   /** Folder of archives that were packed before; default: where all caches are. */
   readonly cache?: string;
 }
@@ -40,15 +40,19 @@ export interface PackedRecipe {
  */
 export async function packRecipe(folder: string, options: PackOptions): Promise<PackedRecipe> {
   const cache = options.cache ?? cacheRoot();
+  const { resolveTool, extras = [] } = options;
+  const read = await readRecipe(folder, { toolNames: resolveTool.names, kubernetes: options.kubernetes });
+  const { recipe: whole, kubernetes } = read;
+  writableCacheFolder(join(cache, 'recipes'));
   const hashes = await FileHashes.open(cache);
-  const from: SourceOptions = { folder, cache, hashes, resolveTool: options.resolveTool };
-  const whole = await readRecipe(from);
-  const { extras = [] } = options;
   const recipe = withExtras(whole, extras);
   const lacks = EXTRAS.filter(
     (extra) => !extras.includes(extra) && whole.files.some((file) => file.for === extra),
   );
-  const sources = await collectSources(recipe, from);
+  const sources = await collectSources(
+    read.layers.map((layer) => withExtras(layer, extras)),
+    { image: { architecture: recipe.architecture, kubernetes }, cache, hashes, resolveTool },
+  );
   const entries = await listEntries(recipe, sources, hashes);
   const digest = createHash('sha256').update(canonicalListing(entries)).digest('hex');
   const archivePath = join(cache, 'recipes', `${digest}.tar.gz`);
@@ -57,19 +61,8 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
   return { recipe, lacks, digest, archivePath, ...packed };
 }
 
-/** @throws {InvalidInput} with all that is wrong in the file, and with what it names */
-async function readRecipe(from: SourceOptions): Promise<Recipe> {
-  const path = join(from.folder, 'recipe.yaml');
-  const document = await readYamlFile(path, `recipe folder "${from.folder}"`);
-  const [recipe] = await together(path, [
-    () => parse(recipeSchema, document, path),
-    () => checkSources(recipeSources.parse(document), from),
-  ]);
-  return recipe;
-}
-
 /** Images that differ in nothing are the same recipe, whatever else others could have. */
-const withExtras = (recipe: Recipe, extras: readonly Extra[]): Recipe => ({
+const withExtras = <T extends Pick<Recipe, 'files'>>(recipe: T, extras: readonly Extra[]): T => ({
   ...recipe,
   files: recipe.files.flatMap(({ for: extra, ...file }) =>
     extra === undefined || extras.includes(extra) ? [file] : [],

@@ -13,8 +13,12 @@ export interface ArchiveSource {
 }
 
 export async function impossible(sources: readonly ArchiveSource[]): Promise<InputIssue[]> {
-  const script = sources.find(({ path }) => path === 'install.sh');
-  return [...clashing(sources), ...forgotten(sources), ...(script ? await unrunnable(script) : [])];
+  const scripts = sources.filter(({ path }) => path === 'install.sh' || path.startsWith('install.d/'));
+  return [
+    ...clashing(sources),
+    ...forgotten(sources),
+    ...(await Promise.all(scripts.map(unrunnable))).flat(),
+  ];
 }
 
 /** Two files for one place, or one where another needs a folder. */

@@ -8,18 +8,30 @@ import type { FileHashes } from './hashes.ts';
 import { impossible, type ArchiveSource } from './possible.ts';
 import { fetchRemoteFile } from './remote-file.ts';
 
-/** Path of a pinned tool's file or folder; one of `names`, where it knows them. */
-export type ToolResolver = ((name: string) => Promise<string>) & {
+/** The image that a tool goes into. */
+export interface ImageTarget {
+  readonly architecture: Recipe['architecture'];
+  readonly kubernetes: string;
+}
+
+/** Gives the path of a tool's file or folder: for an image, or for this computer if none is given. */
+export type ToolResolver = ((name: string, image?: ImageTarget) => Promise<string>) & {
   readonly names?: () => Promise<readonly string[]>;
 };
 
-export interface SourceOptions {
-  /** The recipe folder. */
+/** What a recipe takes from one folder. */
+export interface RecipeLayer extends Pick<Recipe, 'files' | 'units' | 'install'> {
   readonly folder: string;
+}
+
+export interface SourceOptions {
+  readonly image: ImageTarget;
   readonly cache: string;
   readonly hashes: FileHashes;
   readonly resolveTool: ToolResolver;
 }
+
+const RUN_INSTALL_SCRIPTS = join(import.meta.dirname, 'run-install-scripts.sh');
 
 /**
  * Looks up what a recipe takes from its folder and what tools it names. Fetches nothing.
@@ -27,8 +39,9 @@ export interface SourceOptions {
  * @throws {InvalidInput} naming everything that is missing or leaves the folder
  */
 export async function checkSources(
-  { architecture, files, units, install }: RecipeSources,
-  { folder, resolveTool: { names } }: Pick<SourceOptions, 'folder' | 'resolveTool'>,
+  { files, units, install }: RecipeSources,
+  folder: string,
+  toolNames: ToolResolver['names'],
 ): Promise<void> {
   const inside = (path: string, where: string, only?: 'file') => async (): Promise<void> => {
     await inFolder(folder, path, where, only);
@@ -38,7 +51,7 @@ export async function checkSources(
       if (file?.path !== undefined) return [inside(file.path, `files[${at}].path`)];
       return file?.tool === undefined
         ? []
-        : [() => mustBeTool(file.tool ?? '', `files[${at}].tool`, architecture, names)];
+        : [() => mustBeTool(file.tool ?? '', `files[${at}].tool`, toolNames)];
     }),
     ...units.flatMap((unit, at) => (unit ? [inside(unit.path, `units[${at}].path`, 'file')] : [])),
     ...(install === undefined ? [] : [inside(install, 'install', 'file')]),
@@ -51,50 +64,61 @@ export async function checkSources(
  * @throws {InvalidInput} naming what cannot be had, put in its place or run
  */
 export async function collectSources(
-  { files, units, install }: Recipe,
+  layers: readonly RecipeLayer[],
   options: SourceOptions,
 ): Promise<readonly ArchiveSource[]> {
-  const sources = await together(options.folder, [
+  const hasSeveralScripts = layers.filter(({ install }) => install !== undefined).length > 1;
+  let sources: readonly ArchiveSource[] = hasSeveralScripts
+    ? [{ path: 'install.sh', file: RUN_INSTALL_SCRIPTS, mode: 0o755 }]
+    : [];
+  for (const [at, layer] of layers.entries()) {
+    const own = await sourcesOf(layer, hasSeveralScripts ? `install.d/${at}` : 'install.sh', options);
+    // An extension can also replace one file of a built-in folder.
+    const paths = new Set(own.map(({ path }) => path));
+    sources = [...sources.filter(({ path }) => !paths.has(path)), ...own];
+    const issues = await impossible(sources);
+    if (issues.length > 0) throw new InvalidInput(join(layer.folder, 'recipe.yaml'), issues);
+  }
+  return sources;
+}
+
+async function sourcesOf(
+  { folder, files, units, install }: RecipeLayer,
+  installPath: string,
+  options: SourceOptions,
+): Promise<readonly ArchiveSource[]> {
+  const sources = await together(folder, [
     ...files.map((file, at) => async () => {
-      const from = await locate(file, `files[${at}]`, options);
+      const from = await locate(file, `files[${at}]`, folder, options);
       return entriesOf(from, `root${file.to}`, file.mode);
     }),
     ...units.map(({ path }, at) => async () => {
-      const file = await inFolder(options.folder, path, `units[${at}].path`);
+      const file = await inFolder(folder, path, `units[${at}].path`);
       return [{ path: `units/${basename(path)}`, file, mode: 0o644 }];
     }),
     ...(install === undefined ? [] : [install]).map((path) => async () => {
-      const file = await inFolder(options.folder, path, 'install');
-      return [{ path: 'install.sh', file, mode: 0o755 }];
+      const file = await inFolder(folder, path, 'install');
+      return [{ path: installPath, file, mode: 0o755 }];
     }),
   ]);
-  const issues = await impossible(sources.flat());
-  if (issues.length > 0) throw new InvalidInput(join(options.folder, 'recipe.yaml'), issues);
   return sources.flat();
 }
 
-async function locate(file: RecipeFile, where: string, options: SourceOptions): Promise<string> {
-  if (file.path !== undefined) return inFolder(options.folder, file.path, `${where}.path`);
+async function locate(
+  file: RecipeFile,
+  where: string,
+  folder: string,
+  options: SourceOptions,
+): Promise<string> {
+  if (file.path !== undefined) return inFolder(folder, file.path, `${where}.path`);
   if (file.url !== undefined) return fetchRemoteFile(file.url, file.sha256 ?? '', options, where);
-  return options.resolveTool(file.tool ?? '');
+  return options.resolveTool(file.tool ?? '', options.image);
 }
 
-/** What this computer runs itself, and has its pinned tools for. */
-const OWN_ARCHITECTURE = process.arch === 'arm64' ? 'arm64' : 'x86_64';
-
-async function mustBeTool(
-  name: string,
-  path: string,
-  architecture: Recipe['architecture'],
-  namesOf: ToolResolver['names'],
-): Promise<void> {
-  const refuse = (expected: string): never => {
-    throw new InvalidInput('recipe', [{ path, value: name, expected }]);
-  };
-  if (architecture !== OWN_ARCHITECTURE)
-    refuse(`no tool for ${architecture}: those of this computer are for ${OWN_ARCHITECTURE}; give a url`);
-  const names = await namesOf?.();
-  if (names !== undefined && !names.includes(name)) refuse(`one of ${names.join(', ')}`);
+async function mustBeTool(name: string, path: string, toolNames: ToolResolver['names']): Promise<void> {
+  const names = await toolNames?.();
+  if (names !== undefined && !names.includes(name))
+    throw new InvalidInput('recipe', [{ path, value: name, expected: `one of ${names.join(', ')}` }]);
 }
 
 /** Follows symbolic links, and holds what they lead to inside the folder. */

@@ -1,5 +1,7 @@
 import { asClientError, withAws } from '../../connections/aws.ts';
 import { bakeId } from '../../domain/image/bake.ts';
+import { parse } from '../../domain/parse.ts';
+import { supportedKubernetesVersion } from '../../domain/zone/fields.ts';
 import { followBakeLog } from '../images/bake-log.ts';
 import { requestBake, sendRecipe, type BakeRequest, type Builder } from '../images/request-bake.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
@@ -8,6 +10,8 @@ import type { Sources } from './sources.ts';
 export interface BakeWishes extends Builder {
   /** Id or name of the AMI for recipes that name none; that of the context without it. */
   readonly source?: string;
+  /** Version of the Kubernetes tools, in place of the recipe's. */
+  readonly kubernetes?: string;
 }
 
 /**
@@ -18,10 +22,12 @@ export interface BakeWishes extends Builder {
 export async function prepareBakeAmi(
   sources: Sources,
   folder: string,
-  { source = sources.context.sourceImage, instanceType, availabilityZone }: BakeWishes = {},
+  { source = sources.context.sourceImage, instanceType, availabilityZone, kubernetes }: BakeWishes = {},
 ): Promise<OperationRequest<'BakeAmi'>> {
+  if (kubernetes !== undefined) parse(supportedKubernetesVersion, kubernetes, '--kubernetes');
   const { context, tool: resolveTool, progress: onProgress } = sources;
   const wishes = {
+    kubernetes,
     ...(source === undefined ? {} : { defaultSource: source }),
     ...(instanceType === undefined ? {} : { instanceType }),
     ...(availabilityZone === undefined ? {} : { availabilityZone }),

@@ -7,7 +7,7 @@ import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zo
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { imageOf, refuseOtherPlace, UNBAKED } from '../zones/prepare.ts';
-import { readZoneSpec } from '../zones/read-spec.ts';
+import { readExistingZoneSpec } from '../zones/read-spec.ts';
 import { bakeRequest } from './bake-ami.ts';
 import { mustBeOffered, mustHaveRoom } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
@@ -23,7 +23,7 @@ export async function prepareUpdateZone(
   file: string,
   { image = false }: { readonly image?: boolean } = {},
 ): Promise<OperationRequest<'UpdateZone'>> {
-  const read = await readZoneSpec(file);
+  const read = await readExistingZoneSpec(file);
   const { spec } = read;
   const { context, tool: resolveTool, progress: onProgress } = sources;
   refuseOtherPlace(spec, context, file);

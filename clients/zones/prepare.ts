@@ -152,6 +152,7 @@ export async function imageOf(
   const bake = await requestBake(context, {
     folder: recipeFolder ?? '',
     resolveTool,
+    kubernetes: spec.kubernetes.version,
     extras: EXTRAS.filter((extra) => spec[extra]),
     ...(context.sourceImage === undefined ? {} : { defaultSource: context.sourceImage }),
     ...(onProgress === undefined ? {} : { onProgress }),

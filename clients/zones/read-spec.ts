@@ -3,8 +3,10 @@ import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
-import { zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec.ts';
+import { existingZoneSpecSchema, zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec.ts';
 import { together } from '../../domain/together.ts';
+import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
+import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { readYamlFile } from '../yaml-file.ts';
 
 export interface ReadZoneSpec {
@@ -22,11 +24,23 @@ export interface ReadZoneSpec {
  * @throws {InvalidInput} naming file, path, value and what was expected
  */
 export async function readZoneSpec(path: string, freeIndex?: () => Promise<number>): Promise<ReadZoneSpec> {
+  return readWith(zoneSpecSchema, path, freeIndex);
+}
+
+/** The file of a zone that exists. Its version of Kubernetes does not have to be supported any more. */
+export const readExistingZoneSpec = (path: string): Promise<ReadZoneSpec> =>
+  readWith(existingZoneSpecSchema, path);
+
+async function readWith(
+  schema: z.ZodType<ZoneSpec>,
+  path: string,
+  freeIndex?: () => Promise<number>,
+): Promise<ReadZoneSpec> {
   const document = await readYamlFile(path, 'the zone specification');
   const isAnyZone = freeIndex !== undefined && isRecord(document) && !('zone' in document);
   const [spec, recipeFolder] = await together(path, [
-    () => parse(zoneSpecSchema, isAnyZone ? { ...document, zone: 0 } : document, path),
-    () => recipeFolderOf(document, path),
+    () => parse(schema, isAnyZone ? { ...document, zone: 0 } : document, path),
+    () => findRecipeFolder(document, path),
   ]);
   return {
     ...(isAnyZone ? { spec: { ...spec, zone: await freeIndex() }, isFirstFree: true } : { spec }),
@@ -40,13 +54,14 @@ const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
 const imageRecipe = z.object({ image: z.object({ recipe: z.string().min(1) }) });
 
 /** Looked up also where other things are wrong. */
-async function recipeFolderOf(document: unknown, path: string): Promise<string | undefined> {
+async function findRecipeFolder(document: unknown, path: string): Promise<string | undefined> {
   const recipe = imageRecipe.safeParse(document).data?.image.recipe;
   if (recipe === undefined) return undefined;
+  if (recipe === BUILTIN_RECIPE) return recipeFolderOf(recipe);
   const folder = resolve(dirname(path), recipe);
   const file = resolve(folder, 'recipe.yaml');
   if (await isFile(file)) return folder;
-  const expected = `a folder with a recipe.yaml; there is no "${file}"`;
+  const expected = `a folder with a recipe.yaml; there is no "${file}". The built-in recipe is "${BUILTIN_RECIPE}"`;
   throw new InvalidInput(path, [{ path: 'image.recipe', value: recipe, expected }]);
 }
 

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { DAY, MINUTE } from '../durations.ts';
 import { zoneFactsSchema } from '../zone/facts.ts';
-import { zoneSpecSchema } from '../zone/spec.ts';
+import { existingZoneSpecSchema, zoneSpecSchema } from '../zone/spec.ts';
 import { drainDeadlineMs } from './node.ts';
 import { limitMs, onZone, operationInput, type OperationRow } from './row.ts';
 
@@ -38,7 +38,7 @@ export const zoneOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
-    input: onZone.extend({ spec: zoneSpecSchema, imageId: z.string().min(1), drainDeadlineMs }),
+    input: onZone.extend({ spec: existingZoneSpecSchema, imageId: z.string().min(1), drainDeadlineMs }),
   },
   UpgradeZone: {
     summary:

@@ -3,7 +3,7 @@ import { settingsOf } from '../machines/agent.ts';
 import { DISKS, memberName, type MachineConfigInput } from '../machine-config.ts';
 import { directorAddresses, directorSlots } from './addresses.ts';
 import { machinesOf, type MachinePlan, type ZoneLayout } from './layout.ts';
-import { companionsOf } from './versions.ts';
+import { COMPONENT_VERSIONS } from './versions.ts';
 import { hostsFact } from '../machines/host-relay.ts';
 
 /** A director's own API server; on other machines, the local proxy to all of them. */
@@ -50,7 +50,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         endpoints: slots.map((address) => `https://${address}:2389`),
       },
       dnsIp: addresses.dnsServiceIp,
-      versions: { kubernetes: spec.kubernetes.version, ...companionsOf(spec.kubernetes.version) },
+      versions: { kubernetes: spec.kubernetes.version, ...COMPONENT_VERSIONS },
     },
     ...settingsOf(
       role,

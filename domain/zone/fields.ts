@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { contains, formatCidr, parseCidr, type Cidr } from '../network/cidr.ts';
+import { isSupportedKubernetes, SUPPORTED_KUBERNETES } from './versions.ts';
 
 /** Fields of a zone's specification whose rules are worth a name. Each says in its own words what it expects. */
 export const text = (pattern: RegExp, expected: string) =>
@@ -121,4 +122,13 @@ export const proxy = z.strictObject({
     .array(text(/^[\w./-]+$/, 'a domain or a range'))
     .max(50)
     .default([]),
+});
+
+/** Only the form of a Kubernetes version. Whether it is supported is checked for new zones and images alone. */
+export const kubernetesVersion = z
+  .string({ error: 'a version, e.g. "1.36.3"' })
+  .regex(/^\d+\.\d+\.(0|[1-9]\d*)$/, { error: 'a version in three parts without "v", e.g. "1.36.3"' });
+
+export const supportedKubernetesVersion = kubernetesVersion.refine(isSupportedKubernetes, {
+  error: SUPPORTED_KUBERNETES,
 });

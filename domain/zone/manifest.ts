@@ -6,7 +6,7 @@ import { ownerSchema } from '../resources/resource.ts';
 import { zoneFactsSchema, type ZoneFacts } from './facts.ts';
 import { goesAlong } from './goes-along.ts';
 import type { ZonePlan } from './plan.ts';
-import { zoneSpecSchema, type ZoneSpec } from './spec.ts';
+import { existingZoneSpecSchema, type ZoneSpec } from './spec.ts';
 
 /**
  * One thing that a zone is made of, and who made it: enough to describe and to unmake it without the plan. It is written
@@ -43,7 +43,7 @@ export const zoneManifestSchema = z.object({
   accountId: z.string(),
   region: z.string(),
   imageId: z.string(),
-  spec: zoneSpecSchema,
+  spec: existingZoneSpecSchema,
   /** What the plan was made from besides the specification; zones that an early version made have none. */
   facts: zoneFactsSchema.optional(),
   /** Hash of the plan that was approved. */

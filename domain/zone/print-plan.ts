@@ -7,7 +7,7 @@ import { manifestKey } from './manifest.ts';
 import { namingLines, type Naming } from './naming.ts';
 import type { MachinePlan, ZoneGate, ZonePlan } from './plan.ts';
 import { labelLines, portLines, roleLines } from './touches.ts';
-import { companionsOf } from './versions.ts';
+import { COMPONENT_VERSIONS } from './versions.ts';
 
 const GROUPS = {
   network: 'Network',
@@ -42,7 +42,7 @@ export function printPlan(
       ...(version === undefined
         ? []
         : [
-            `  versions  ${Object.entries({ Kubernetes: version, ...companionsOf(version) })
+            `  versions  ${Object.entries({ Kubernetes: version, ...COMPONENT_VERSIONS })
               .map((one) => one.join(' '))
               .join(', ')}`,
           ]),

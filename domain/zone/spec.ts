@@ -7,11 +7,21 @@ import { AVAILABILITY_ZONES, ENVIRONMENTS, ZONES } from './addresses.ts';
 import { aclSchema } from './acl.ts';
 import { alertsSchema } from './alerts.ts';
 import { disagreements } from './agreement.ts';
-import { domainName, labels, monitoring, notYet, privateRange, router, text, wholeNumber } from './fields.ts';
+import {
+  domainName,
+  kubernetesVersion,
+  labels,
+  monitoring,
+  notYet,
+  privateRange,
+  router,
+  supportedKubernetesVersion,
+  text,
+  wholeNumber,
+} from './fields.ts';
 import { resourcesSchema } from './initial-resources.ts';
 import { api, border, director, selfReplace, workers } from './machine-fields.ts';
 import { signInSchema } from './sign-in.ts';
-import { KUBERNETES_VERSIONS } from './versions.ts';
 import { tagsSchema } from './tags.ts';
 import { hostsSchema } from '../hosts.ts';
 
@@ -25,21 +35,19 @@ const environment = z.strictObject({
 const image = z
   .strictObject({
     id: text(/^ami-[0-9a-f]{8,17}$/, 'the id of an AMI, e.g. "ami-0123456789abcdef0"').optional(),
-    recipe: text(/\S/, 'the path of a recipe folder, relative to this file').optional(),
+    recipe: text(/\S/, '"builtin:zone", or the path of a recipe folder relative to this file').optional(),
     digest: text(/^[0-9a-f]{64}$/, 'the digest of a recipe: 64 lower-case hexadecimal digits').optional(),
   })
   .refine((given) => Object.values(given).filter((value) => value !== undefined).length === 1, {
     error: 'exactly one of id, recipe, digest',
   })
-  .meta({ description: 'An image by id, by the folder of its recipe, or by the digest of its recipe.' });
+  .meta({
+    description:
+      'An image by id, by its recipe ("builtin:zone" or a folder), or by the digest of its recipe.',
+  });
 
 const kubernetes = z.strictObject({
-  version: z
-    .string({ error: 'a version, e.g. "1.36.3"' })
-    .regex(/^\d+\.\d+\.\d+$/, 'a version in three parts without "v", e.g. "1.36.3"')
-    .refine((version) => Object.hasOwn(KUBERNETES_VERSIONS, version), {
-      error: `a version that was tried with its etcd and containerd: ${Object.keys(KUBERNETES_VERSIONS).join(', ')}`,
-    }),
+  version: supportedKubernetesVersion,
   podCidr: privateRange(8, 24, '10.64.0.0/16').meta({ description: 'Each worker has a /24 of it.' }),
   serviceCidr: privateRange(12, 24, '10.96.0.0/16'),
 });
@@ -126,12 +134,19 @@ const fields = z.strictObject({
   labels: labels.meta({ description: 'Labels of every node of the zone.' }),
 });
 
-/** What a person writes to describe a zone; see `examples/zone.yaml`. Parsing what was parsed changes nothing. */
-export const zoneSpecSchema = fields.superRefine((spec, context) => {
+function checkAcrossFields(spec: z.output<typeof fields>, context: z.RefinementCtx): void {
   for (const { path, message } of disagreements(spec, wrongKeys(context.issues))) {
     context.addIssue({ code: 'custom', path: [...path], message });
   }
-}, EVEN_IF_WRONG);
+}
+
+/** What a person writes to describe a new zone; see `examples/zone.yaml`. Parsing what was parsed changes nothing. */
+export const zoneSpecSchema = fields.superRefine(checkAcrossFields, EVEN_IF_WRONG);
+
+/** A zone that exists stays readable and can be updated after its version of Kubernetes is no longer supported. */
+export const existingZoneSpecSchema = fields
+  .extend({ kubernetes: kubernetes.extend({ version: kubernetesVersion }) })
+  .superRefine(checkAcrossFields, EVEN_IF_WRONG);
 
 /** The same for editors: a file may leave out which zone it is until there is one. */
 export const zoneFileSchema = fields.partial({ zone: true });

@@ -1,19 +1,18 @@
-/** What runs beside a version of Kubernetes: pairs that were tried together, and no others. */
-export interface Companions {
-  readonly etcd: string;
-  readonly containerd: string;
-}
+/** The versions of Kubernetes that a new zone can have, and what runs beside them. */
 
-export const KUBERNETES_VERSIONS: Readonly<Record<string, Companions>> = {
-  '1.36.3': { etcd: '3.7.3', containerd: '1.6.20' },
-};
+/** Any patch release of these minor versions. A zone that exists is never checked against this list. */
+const SUPPORTED_MINORS = ['1.33', '1.34', '1.35', '1.36'];
 
-/** @throws {RangeError} for a version that the specification's schema would have refused */
-export function companionsOf(kubernetes: string): Companions {
-  const found = KUBERNETES_VERSIONS[kubernetes];
-  if (!found) throw new RangeError(`Cannot find what runs beside Kubernetes "${kubernetes}"`);
-  return found;
-}
+/** For an image that is baked without a zone file, and whose recipe names no version. */
+export const DEFAULT_KUBERNETES = '1.36.3';
+
+export const SUPPORTED_KUBERNETES = `a supported version: any patch of ${SUPPORTED_MINORS[0]} to ${SUPPORTED_MINORS.at(-1)}`;
+
+export const isSupportedKubernetes = (version: string): boolean =>
+  SUPPORTED_MINORS.some((minor) => version.startsWith(`${minor}.`));
+
+/** The same for every supported version of Kubernetes. */
+export const COMPONENT_VERSIONS = { etcd: '3.7.3', containerd: '1.6.20' } as const;
 
 /** 36, of `1.36` and of `1.36.3`. */
 export const minorOf = (version: string): number => Number(version.split('.')[1]);

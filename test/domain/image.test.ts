@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { AGENTS } from '../../domain/agents.ts';
 import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
 import { AGENTS_TAG, KUBERNETES_TAG, planBake } from '../../domain/image/plan.ts';
-import { kubernetesOf, recipeSchema } from '../../domain/recipe.ts';
-import { parseYaml } from '../../domain/yaml.ts';
+import { kubernetesOf } from '../../domain/recipe.ts';
+import { readRecipe } from '../../clients/recipes/read-recipe.ts';
 import { dependenciesOf, layersOf, type PlannedStep } from '../../domain/plan.ts';
 import { storeKeys } from '../../domain/store-keys.ts';
 
@@ -102,8 +101,7 @@ test('an image names the agents that it has programs of', () => {
 });
 
 test('an image names the Kubernetes that its recipe tests for', async () => {
-  const file = new URL('../../examples/images/zone/recipe.yaml', import.meta.url);
-  const kubernetes = kubernetesOf(recipeSchema.parse(parseYaml(await readFile(file, 'utf8'), 'recipe.yaml')));
+  const kubernetes = kubernetesOf((await readRecipe('builtin:zone', { toolNames: undefined })).recipe);
   assert.equal(kubernetes, '1.36');
   const recipe = { ...content.recipe, kubernetes };
   const [image] = planBake({ ...input, content: { ...content, recipe } }).image;

@@ -152,12 +152,6 @@ test('what no builder could put in its place or run is refused, all of it at onc
   });
   await refused(`${HEAD}install: files`, 'install', /a plain file/);
   await refused(`${HEAD}units: [{path: tool}]`, 'units[0].path', /a file called as a unit/);
-  const other = process.arch === 'arm64' ? 'x86_64' : 'arm64';
-  await refused(
-    `${HEAD}architecture: ${other}\nfiles: [{to: /x, tool: tool}]`,
-    'files[0].tool',
-    /no tool for/,
-  );
 });
 
 async function refused(yaml: string, path: string, expected: RegExp): Promise<void> {

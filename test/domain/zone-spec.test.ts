@@ -132,7 +132,7 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     'an unknown version',
     { 'kubernetes.version': '1.12.0' },
     'kubernetes.version',
-    /tried with its etcd and containerd: 1\.36\.3/,
+    /any patch of 1\.33 to 1\.36/,
   ],
   [
     'a version with a v',

@@ -1,5 +1,6 @@
 # yaml-language-server: $schema=../../../schema/recipe.schema.json
-# The image of every machine of a zone: border, director and worker boot from it and become what user data says.
+# The built-in recipe, "builtin:zone". Borders, directors and workers all boot from this image; user data gives them their role.
+# To add to it, write a recipe with "extends: builtin:zone": docs/operations/bake-ami.md
 name: zone
 architecture: x86_64
 instanceType: m6i.large
@@ -97,12 +98,12 @@ test:
     - { run: etcd --version, expect: 'etcd Version: 3.7' }
     - { run: etcdctl version, expect: 'etcdctl version: 3.7' }
     - { run: etcdutl version, expect: 'etcdutl version: 3.7' }
-    - { run: kube-apiserver --version, expect: Kubernetes v1.36 }
-    - { run: kube-controller-manager --version, expect: Kubernetes v1.36 }
-    - { run: kube-scheduler --version, expect: Kubernetes v1.36 }
-    - { run: kubelet --version, expect: Kubernetes v1.36 }
-    - { run: kube-proxy --version, expect: Kubernetes v1.36 }
-    - { run: kubectl version --client, expect: v1.36 }
+    - { run: kube-apiserver --version, expect: 'Kubernetes v${KUBERNETES_VERSION}' }
+    - { run: kube-controller-manager --version, expect: 'Kubernetes v${KUBERNETES_VERSION}' }
+    - { run: kube-scheduler --version, expect: 'Kubernetes v${KUBERNETES_VERSION}' }
+    - { run: kubelet --version, expect: 'Kubernetes v${KUBERNETES_VERSION}' }
+    - { run: kube-proxy --version, expect: 'Kubernetes v${KUBERNETES_VERSION}' }
+    - { run: kubectl version --client, expect: 'v${KUBERNETES_VERSION}' }
     - { run: node --version, expect: v24. }
     - { run: containerd --version, expect: containerd }
     - { run: haproxy -v, expect: 'HAProxy version 2.' }

@@ -1,0 +1,116 @@
+/** Reads a recipe folder, and the built-in recipe if the folder extends it. */
+import { basename, join } from 'node:path';
+import { InvalidInput } from '../../domain/errors.ts';
+import { parse } from '../../domain/parse.ts';
+import {
+  BUILTIN_RECIPE,
+  kubernetesOf,
+  recipeFileSchema,
+  recipeSchema,
+  recipeSources,
+  type Recipe,
+} from '../../domain/recipe.ts';
+import { together } from '../../domain/together.ts';
+import { DEFAULT_KUBERNETES, minorOf } from '../../domain/zone/versions.ts';
+import { readYamlFile } from '../yaml-file.ts';
+import { checkSources, type RecipeLayer, type ToolResolver } from './sources.ts';
+
+const BUILTIN_FOLDER = join(import.meta.dirname, '../../examples/images/zone');
+
+/** The folder of a recipe that is named by its path, or as `builtin:zone`. */
+export const recipeFolderOf = (name: string): string => (name === BUILTIN_RECIPE ? BUILTIN_FOLDER : name);
+
+export interface ReadRecipe {
+  /** All layers merged, as the builder reads it. */
+  readonly recipe: Recipe;
+  /** What comes from which folder. The built-in recipe is first. */
+  readonly layers: readonly RecipeLayer[];
+  /** Version of the Kubernetes programs that it takes as tools. */
+  readonly kubernetes: string;
+}
+
+export interface ReadOptions {
+  readonly toolNames: ToolResolver['names'];
+  /** Overrides the recipe's own `kubernetes`. */
+  readonly kubernetes?: string | undefined;
+}
+
+/** @throws {InvalidInput} with everything that is wrong in the file and in what it names */
+export async function readRecipe(name: string, options: ReadOptions): Promise<ReadRecipe> {
+  const folder = recipeFolderOf(name);
+  const { recipe, layers, kubernetes: own } = await readLayers(folder, options.toolNames);
+  const asked = options.kubernetes ?? own;
+  const kubernetes = asked ?? DEFAULT_KUBERNETES;
+  const commands = recipe.test.commands.map(({ run, expect }) =>
+    expect === undefined ? { run } : { run, expect: expect.replaceAll('${KUBERNETES_VERSION}', kubernetes) },
+  );
+  const resolved = { ...recipe, test: { ...recipe.test, commands } };
+  if (asked !== undefined) mustExpectVersion(resolved, asked, folder);
+  return { recipe: resolved, layers, kubernetes };
+}
+
+/** The boot test would fail only after the whole bake. */
+function mustExpectVersion(recipe: Recipe, version: string, folder: string): void {
+  const expected = kubernetesOf(recipe);
+  const takesKubelet = recipe.files.some(({ tool }) => tool === 'kubelet');
+  if (!takesKubelet || expected === undefined || minorOf(expected) === minorOf(version)) return;
+  throw new InvalidInput(join(folder, 'recipe.yaml'), [
+    {
+      path: 'test.commands',
+      value: `v${expected}`,
+      expected: `a test of the kubelet that expects v${version}, which the image gets; write "v\${KUBERNETES_VERSION}"`,
+    },
+  ]);
+}
+
+type Layers = Pick<ReadRecipe, 'recipe' | 'layers'> & { readonly kubernetes: string | undefined };
+
+async function readLayers(folder: string, toolNames: ToolResolver['names']): Promise<Layers> {
+  const path = join(folder, 'recipe.yaml');
+  const document = await readYamlFile(path, `recipe folder "${folder}"`);
+  const isExtension = typeof document === 'object' && document !== null && 'extends' in document;
+  const base = isExtension ? (await readLayers(BUILTIN_FOLDER, toolNames)).recipe : undefined;
+  const whole = base === undefined ? document : { ...inheritedSettings(base), ...(document as object) };
+  const [{ extends: _, kubernetes, ...own }] = await together(path, [
+    () => parse(recipeFileSchema, whole, path),
+    () => checkSources(recipeSources.parse(document), folder, toolNames),
+  ]);
+  if (base === undefined) return { recipe: own, layers: [{ ...own, folder }], kubernetes };
+  const kept = withoutReplaced(base, own);
+  const layers = [
+    { ...kept, folder: BUILTIN_FOLDER },
+    { ...own, folder },
+  ];
+  return { recipe: merge(kept, own), layers, kubernetes };
+}
+
+const inheritedSettings = ({ name, architecture, instanceType, options }: Recipe): object => ({
+  name,
+  architecture,
+  instanceType,
+  options,
+});
+
+/** A file with the same destination, or a unit with the same name, replaces the built-in one. */
+function withoutReplaced(base: Recipe, own: Recipe): Recipe {
+  return {
+    ...base,
+    files: base.files.filter(({ to }) => !own.files.some((file) => file.to === to)),
+    units: base.units.filter(({ path }) => !own.units.some((unit) => basename(unit.path) === basename(path))),
+  };
+}
+
+/** Parsing puts the keys into the schema's order, on which the digest depends. */
+function merge(base: Recipe, own: Recipe): Recipe {
+  return recipeSchema.parse({
+    ...own,
+    packages: [...new Set([...base.packages, ...own.packages])],
+    files: [...base.files, ...own.files],
+    units: [...base.units, ...own.units],
+    install: own.install ?? base.install,
+    test: {
+      units: [...new Set([...base.test.units, ...own.test.units])],
+      commands: [...base.test.commands, ...own.test.commands],
+    },
+  });
+}
