@@ -6,7 +6,7 @@ const ROOT = join(import.meta.dirname, '../..');
 /** Folders of code that ships, each a room. */
 export const ROOMS = [
   ...(['clients', 'workers', 'workflows', 'activities', 'connections'] as const),
-  ...(['machine', 'agents', 'sandbox', 'domain'] as const),
+  ...(['machine', 'agents', 'sandbox', 'toolchain', 'domain'] as const),
 ] as const;
 export type Room = (typeof ROOMS)[number];
 

@@ -50,6 +50,14 @@ const FLOORS: readonly Readonly<Partial<Record<Room, Place>>>[] = [
     agents: { from: 64, to: 100, tint: '#dcfce7', what: 'Programs on the machines of a zone.' },
   },
   {
+    toolchain: {
+      from: 0,
+      to: 77,
+      tint: '#f1f5f9',
+      what: 'Finds, downloads or builds the programs that the sandbox, images and tests need.',
+    },
+  },
+  {
     domain: {
       ...{ from: 0, to: 100, tint: '#fef3c7' },
       what: 'What all of them know without asking anyone: schemas, names, rules, plans. Everybody imports it; it imports nobody.',

@@ -1,5 +1,5 @@
 /** What the picture of the architecture shows: who imports whom among rooms, and among the folders of each. */
-import { circles, readFiles, readImports, type Edge, type Room } from './imports.ts';
+import { circles, readFiles, readImports, ROOMS, type Edge, type Room } from './imports.ts';
 
 export interface Arrow {
   readonly from: Room;
@@ -11,10 +11,10 @@ export interface Arrow {
 const roomOf = (path: string): Room => path.split('/')[0] as Room;
 const folderOf = (path: string): string | undefined => path.split('/').slice(1, -1)[0];
 
-/** Imports between rooms. Those of `domain` are left out: everybody stands on it. */
+/** Imports between rooms. Those of `domain` are left out, because every room has them, and so are those of `bin`. */
 export function arrows(): readonly Arrow[] {
   const between = readImports().filter(
-    ({ from, to }) => roomOf(from) !== roomOf(to) && roomOf(to) !== 'domain',
+    ({ from, to }) => roomOf(from) !== roomOf(to) && roomOf(to) !== 'domain' && ROOMS.includes(roomOf(to)),
   );
   const pairs = Map.groupBy(between, ({ from, to }) => `${roomOf(from)} ${roomOf(to)}`);
   return [...pairs].map(([pair, all]) => {

@@ -45,6 +45,8 @@ const VIOLATIONS: ReadonlyArray<readonly [file: string, imports: string, reason:
   ['domain/bad.ts', 'node:fs', /no Node/],
   ['domain/bad.ts', '@temporalio/common', /pure libraries/],
   ['domain/zone/bad.ts', '../../activities/effects/vpc.ts', /Imports point one way/],
+  ['domain/bad.ts', '../bin/installation.ts', /Imports point one way/],
+  ['workflows/bad.ts', '../bin/installation.ts', /Imports point one way/],
   ['machine/bad.ts', 'node:os', /no Node/],
   ['machine/bad.ts', '../agents/join.ts', /Imports point one way/],
   ['agents/bad.ts', '../activities/vpc.ts', /domain\/ only/],
