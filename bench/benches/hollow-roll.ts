@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { obtainAll } from '../../toolchain/index.ts';
+import { obtain, obtainOptional } from '../../toolchain/index.ts';
 import { READY_MS } from '../../test/services/hollow-kubelet.ts';
 import type { Bench, BenchOptions } from '../bench.ts';
 import type { Measurement } from '../measurement.ts';
@@ -18,9 +18,12 @@ export interface HollowRolls {
 const PROCESS = join(import.meta.dirname, 'hollow-roll-process.ts');
 
 async function measured(task: HollowRolls, { say }: BenchOptions): Promise<readonly Measurement[]> {
-  // Nothing can be obtained from there.
-  await obtainAll(['kube-proxy', ...(task.withArgo ? (['argo-rollouts'] as const) : [])]);
-  return inOwnNetwork<readonly Measurement[]>(PROCESS, task, say);
+  // The benchmark's network namespace reaches no registry, so its tools are obtained first.
+  await obtain('kube-proxy');
+  const argo = task.withArgo ? await obtainOptional('argo-rollouts') : undefined;
+  if (argo && 'unavailable' in argo) say(`skipping the comparison with Argo Rollouts: ${argo.unavailable}`);
+  const withArgo = argo !== undefined && 'path' in argo;
+  return inOwnNetwork<readonly Measurement[]>(PROCESS, { ...task, withArgo }, say);
 }
 
 const WHERE = `where all but machines and kubelets is real: an instance is ready after ${READY_MS} ms and ends at once when it is told to, and there is no soak`;

@@ -16,6 +16,7 @@ import {
   JOIN_STAGES,
   REMOVE_STAGES,
 } from '../stages.ts';
+import { SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
 
 const BAKE = 'BakeAmi';
 const CREATE = 'CreateZone';
@@ -43,7 +44,13 @@ export const operations: Bench = {
 async function lifeOfZone(state: SandboxState, figures: Measurements): Promise<void> {
   const idle = 'memory before the first operation';
   addMemory(figures, idle, state);
-  await step(state, figures, BAKE, ['image', 'bake', 'examples/images/zone']);
+  await step(state, figures, BAKE, [
+    'image',
+    'bake',
+    'examples/images/zone',
+    '--kubernetes',
+    SANDBOX_KUBERNETES,
+  ]);
   await step(state, figures, CREATE, ['zone', 'create', 'examples/zone.yaml', '--yes']);
   await sleep(SETTLE_MS);
   addMemory(figures, 'memory with the zone up', state);

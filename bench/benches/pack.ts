@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { packRecipe } from '../../clients/recipes/pack.ts';
 import { bundleAgents } from '../../clients/recipes/bundle-agents.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
-import { obtain, type ToolName } from '../../toolchain/index.ts';
+import { obtain, SANDBOX_KUBERNETES, type ToolName } from '../../toolchain/index.ts';
 import type { Bench } from '../bench.ts';
 import { Measurements } from '../measurement.ts';
 
@@ -26,13 +26,10 @@ export const pack: Bench = {
     for (let round = 1; round <= repeat; round++) {
       const cache = mkdtempSync(`${sandboxHome()}-pack-`);
       try {
+        const options = { resolveTool, cache, kubernetes: SANDBOX_KUBERNETES };
         const about = { baseline: BASELINE };
-        const packed = await figures.time(
-          'first time',
-          () => packRecipe(RECIPE, { resolveTool, cache }),
-          about,
-        );
-        await figures.time('again, nothing changed', () => packRecipe(RECIPE, { resolveTool, cache }), about);
+        const packed = await figures.time('first time', () => packRecipe(RECIPE, options), about);
+        await figures.time('again, nothing changed', () => packRecipe(RECIPE, options), about);
         figures.add('size', packed.bytes / 2 ** 20, { unit: 'MiB' });
         const others = ['--use-compress-program=gzip -1', '-chf', join(cache, 'x.tgz'), RECIPE, ...tools];
         await figures.time(BASELINE, async () => void execFileSync('tar', others, { stdio: 'ignore' }));

@@ -9,6 +9,7 @@ import { runCli } from '../cli.ts';
 import { beyond, lastOf, stage } from '../history.ts';
 import { withSandbox } from '../home.ts';
 import { Measurements } from '../measurement.ts';
+import { SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
 
 const EXAMPLES = join(import.meta.dirname, '../../examples');
 const ZONE = 'zone03';
@@ -60,7 +61,7 @@ async function lifeOfZone(state: SandboxState, figures: Measurements): Promise<v
   };
   const operation = (type: string, ...words: string[]) => command(type, words).then(() => lastOf(type));
   const file = zoneFile();
-  await runCli(['image', 'bake', join(EXAMPLES, 'images/zone')]);
+  await runCli(['image', 'bake', join(EXAMPLES, 'images/zone'), '--kubernetes', SANDBOX_KUBERNETES]);
   const created = await operation('CreateZone', 'zone', 'create', file);
   seconds('CreateZone', 'beyond boots and AWS', beyond(created, WAITS), 15);
   await sleep(SETTLE_MS);

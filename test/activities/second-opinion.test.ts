@@ -16,6 +16,7 @@ import type { Kind } from '../../domain/resources/index.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
 import { ADMIN, end, REGION, run } from '../sandbox/aws-front.ts';
+import { skipWithout } from '../optional-tools.ts';
 import { startCloud } from './emulator.ts';
 import { readCalls, replay } from './replayed-calls.ts';
 import { effectRunner, persist, someOwner, untilSettled, type Runner } from './run-effect.ts';
@@ -28,38 +29,44 @@ after(() => rmSync(folder, { recursive: true }));
 const MACHINES = /^(machines|pki|dns|discovery)\//;
 type AnyRunner = Runner & { readonly ready: (input: EffectInput) => Promise<void> };
 
-test('a zone is made and unmade, and another emulator answers the same, but for what is settled', async () => {
-  process.env['ZONEWRIGHT_RECORD'] = file;
-  const cloud = await startCloud();
-  delete process.env['ZONEWRIGHT_RECORD'];
-  try {
-    await makeAndUnmake(createAwsEffects(cloud.clients, { bucket: 'store' }) as never);
-  } finally {
-    await cloud.stop();
-  }
+const skip = await skipWithout('ministack');
 
-  const port = await freePort();
-  const env = { GATEWAY_PORT: String(port), MINISTACK_REGION: REGION, LOG_LEVEL: 'ERROR' };
-  const other = await run(await obtain('ministack'), [], env, port);
-  const endpoint = `http://127.0.0.1:${port}`;
-  const clients = connect({ region: REGION, endpoint, credentials: ADMIN, requestTimeoutMs: 20_000 });
-  try {
-    const differences = [...new Set(await replay(readCalls(file), clients, 500))];
-    const isSettled = (found: string): boolean =>
-      SETTLED.some(({ difference }) =>
-        difference instanceof RegExp ? difference.test(found) : difference === found,
+test(
+  'a zone is made and unmade, and another emulator answers the same, but for what is settled',
+  { skip },
+  async () => {
+    process.env['ZONEWRIGHT_RECORD'] = file;
+    const cloud = await startCloud();
+    delete process.env['ZONEWRIGHT_RECORD'];
+    try {
+      await makeAndUnmake(createAwsEffects(cloud.clients, { bucket: 'store' }) as never);
+    } finally {
+      await cloud.stop();
+    }
+
+    const port = await freePort();
+    const env = { GATEWAY_PORT: String(port), MINISTACK_REGION: REGION, LOG_LEVEL: 'ERROR' };
+    const other = await run(await obtain('ministack'), [], env, port);
+    const endpoint = `http://127.0.0.1:${port}`;
+    const clients = connect({ region: REGION, endpoint, credentials: ADMIN, requestTimeoutMs: 20_000 });
+    try {
+      const differences = [...new Set(await replay(readCalls(file), clients, 500))];
+      const isSettled = (found: string): boolean =>
+        SETTLED.some(({ difference }) =>
+          difference instanceof RegExp ? difference.test(found) : difference === found,
+        );
+      assert.deepEqual(
+        differences.filter((one) => !isSettled(one)),
+        [],
       );
-    assert.deepEqual(
-      differences.filter((one) => !isSettled(one)),
-      [],
-    );
-    // Some of them show only when a call comes at the right moment.
-    assert.ok(differences.some(isSettled));
-  } finally {
-    for (const client of Object.values(clients)) client.destroy();
-    await end(other);
-  }
-});
+      // Some of them show only when a call comes at the right moment.
+      assert.ok(differences.some(isSettled));
+    } finally {
+      for (const client of Object.values(clients)) client.destroy();
+      await end(other);
+    }
+  },
+);
 
 async function makeAndUnmake(effects: Record<string, never>): Promise<void> {
   const refs = new Map<string, { readonly id: string }>();

@@ -7,12 +7,16 @@ import { ClientError } from '../../connections/errors.ts';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import type { LogLine, LogWish } from '../../domain/logs.ts';
 import { Scrape } from '../workers/scrape.ts';
+import { obtainAll } from '../../toolchain/index.ts';
 import { TestLogs, TestMachine } from './log-fixture.ts';
 import { eventually } from './router-fixture.ts';
 
 const WORKER = 'i-0a1b2c3d4e5f60718';
 const never = new AbortController().signal;
 const textOf = ({ from, text }: LogLine): string => `${from}: ${text}`;
+
+// Outside the suite, so that a build does not count against its time limit.
+await obtainAll(['victoria-logs', 'vlagent', 'journal-upload']);
 
 suite('logs of a zone', { timeout: 240_000 }, () => {
   let logs: TestLogs;

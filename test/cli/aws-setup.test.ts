@@ -18,6 +18,7 @@ import { accountStack } from '../../domain/account-stack.ts';
 import { workerPolicy } from '../../domain/worker-policies.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { ADMIN, end, REGION, run } from '../sandbox/aws-front.ts';
+import { skipWithout } from '../optional-tools.ts';
 import { ranAs } from './in-process.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-setup-'));
@@ -37,7 +38,10 @@ const contextOf = (bucket: string) => ({
 const inContext = (bucket: string) =>
   writeFileSync(join(folder, 'contexts/prod.yaml'), stringify(contextOf(bucket)));
 
+const skip = await skipWithout('ministack');
+
 before(async () => {
+  if (skip) return;
   const port = await freePort();
   const settings = { GATEWAY_PORT: String(port), MINISTACK_REGION: REGION, LOG_LEVEL: 'ERROR' };
   emulator = await run(await obtain('ministack'), [], settings, port);
@@ -46,7 +50,7 @@ before(async () => {
   inContext(place.bucket);
 });
 after(async () => {
-  await end(emulator);
+  if (!skip) await end(emulator);
   rmSync(folder, { recursive: true });
 });
 
@@ -69,7 +73,7 @@ test('AWS knows every property of the template', async () => {
   }
 });
 
-test('an account is set up once, as its plan says, and the store is one', async () => {
+test('an account is set up once, as its plan says, and the store is one', { skip }, async () => {
   const planned = await setUp('--plan');
   assert.equal(planned.changes.length, 18, planned.said);
   assert.ok(planned.changes.some(({ type, name }) => type === 'S3 Bucket' && name === place.bucket));
@@ -88,7 +92,7 @@ test('an account is set up once, as its plan says, and the store is one', async 
   });
 });
 
-test('an account that is set up for another store is left alone', async () => {
+test('an account that is set up for another store is left alone', { skip }, async () => {
   inContext('another-store');
   const { code, said } = await setUp('--yes');
   inContext(place.bucket);
@@ -96,7 +100,7 @@ test('an account that is set up for another store is left alone', async () => {
   assert.match(said, /another-store.*example-prod-zones/);
 });
 
-test('what fails half way is taken back by AWS, and says why', async () => {
+test('what fails half way is taken back by AWS, and says why', { skip }, async () => {
   const aws = new CloudFormationClient({ region: REGION, endpoint, credentials: { ...ADMIN } });
   const Resources = {
     Store: { Type: 'AWS::S3::Bucket', Properties: { BucketName: 'half-made' } },
@@ -125,7 +129,7 @@ test('what fails half way is taken back by AWS, and says why', async () => {
   }
 });
 
-test('who says no takes nothing back that somebody else has agreed to meanwhile', async () => {
+test('who says no takes nothing back that somebody else has agreed to meanwhile', { skip }, async () => {
   const aws = new CloudFormationClient({ region: REGION, endpoint, credentials: { ...ADMIN } });
   const Resources = { Store: { Type: 'AWS::S3::Bucket', Properties: { BucketName: 'for-two' } } };
   const propose = () => proposeChanges(aws, 'for-two', { template: { Resources }, parameters: {} });

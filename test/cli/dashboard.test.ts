@@ -11,9 +11,12 @@ import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { keepPicture, openBrowser } from '../../docs/pictures/browser.ts';
 import { explained } from '../workflows/frame.ts';
+import { skipWithout } from '../optional-tools.ts';
 import { zonewright } from './cli.ts';
 import { LivingZone } from './living-zone.ts';
 import { ToyOperations } from './toy-operations.ts';
+
+const skip = await skipWithout('chromium');
 
 let toys: ToyOperations;
 let zone: LivingZone;
@@ -67,34 +70,38 @@ test('zones and operations lead to pages of their own, with a picture of each', 
   await run.handle.terminate();
 });
 
-test('in a browser they lead to each other, fit any window and have nothing to complain of', async (t) => {
-  const browser = await openBrowser();
-  t.after(() => browser.close());
-  const page = await browser.newPage();
-  const complaints: string[] = [];
-  page.on('console', (message) => complaints.push(message.text()));
-  const fits = async (): Promise<void> => {
-    for (const width of [390, 1440]) {
-      await page.setViewportSize({ width, height: 800 });
-      const over = await page.evaluate<number>('document.documentElement.scrollWidth - innerWidth');
-      assert.ok(over <= 0, `${page.url()} is ${over} pixels wider than a window of ${width}`);
-    }
-  };
-  const run = await toys.start({ zone: 'zone03', approval: true });
-  await explained(run, ({ question }) => question !== undefined);
-  t.after(() => run.handle.terminate());
-  await page.goto(dashboard.url);
-  await fits();
-  await page.getByRole('link', { name: 'zone03', exact: true }).click();
-  await page.getByRole('img', { name: 'Zone zone03.prod.example.com' }).waitFor();
-  await fits();
-  await keepPicture(page, 'dashboard', 600);
-  await page.getByRole('link', { name: 'zonewright' }).click();
-  await page.getByRole('link', { name: run.id }).click();
-  await page.getByRole('img', { name: /^Timeline of/ }).waitFor();
-  await fits();
-  assert.deepEqual(complaints, []);
-});
+test(
+  'in a browser they lead to each other, fit any window and have nothing to complain of',
+  { skip },
+  async (t) => {
+    const browser = await openBrowser();
+    t.after(() => browser.close());
+    const page = await browser.newPage();
+    const complaints: string[] = [];
+    page.on('console', (message) => complaints.push(message.text()));
+    const fits = async (): Promise<void> => {
+      for (const width of [390, 1440]) {
+        await page.setViewportSize({ width, height: 800 });
+        const over = await page.evaluate<number>('document.documentElement.scrollWidth - innerWidth');
+        assert.ok(over <= 0, `${page.url()} is ${over} pixels wider than a window of ${width}`);
+      }
+    };
+    const run = await toys.start({ zone: 'zone03', approval: true });
+    await explained(run, ({ question }) => question !== undefined);
+    t.after(() => run.handle.terminate());
+    await page.goto(dashboard.url);
+    await fits();
+    await page.getByRole('link', { name: 'zone03', exact: true }).click();
+    await page.getByRole('img', { name: 'Zone zone03.prod.example.com' }).waitFor();
+    await fits();
+    await keepPicture(page, 'dashboard', 600);
+    await page.getByRole('link', { name: 'zonewright' }).click();
+    await page.getByRole('link', { name: run.id }).click();
+    await page.getByRole('img', { name: /^Timeline of/ }).waitFor();
+    await fits();
+    assert.deepEqual(complaints, []);
+  },
+);
 
 test('what is not there, is not to be looked at or has another name is refused', async () => {
   assert.match((await open('/zones/zone99')).body, /Cannot find zone &quot;zone99&quot;/);

@@ -18,6 +18,7 @@ import { activeZone } from '../domain/zone-fixtures.ts';
 import { asked, eventually } from '../workflows/frame.ts';
 import { startPrometheus } from '../workers/prometheus.ts';
 import { Scrape } from '../workers/scrape.ts';
+import { skipWithout } from '../optional-tools.ts';
 import { zonewright } from './cli.ts';
 import { ToyOperations } from './toy-operations.ts';
 
@@ -159,10 +160,18 @@ suite('metrics of an environment', () => {
     Object.assign(process.env, toys.env);
     const exporter = new Exporter({ client: toys.client, context: loadContext() }, assert.fail);
     const text = await exporter.metrics();
-    assert.equal(execFileSync(await obtain('promtool'), ['check', 'metrics'], { input: text }).length, 0);
     const seen = new Scrape(text);
     const proven = (zone: string) => seen.value('zonewright_backup_proven_timestamp_seconds', { zone });
     assert.deepEqual(['zone04', 'zone05'].map(proven), [seconds(CREATED), undefined]);
+  });
+
+  test('promtool accepts the metrics', async (t) => {
+    const skip = await skipWithout('promtool');
+    if (skip) return t.skip(skip);
+    Object.assign(process.env, toys.env);
+    const text = await new Exporter({ client: toys.client, context: loadContext() }, assert.fail).metrics();
+    assert.match(text, /zonewright_backup_proven_timestamp_seconds/);
+    assert.equal(execFileSync(await obtain('promtool'), ['check', 'metrics'], { input: text }).length, 0);
   });
 
   test('what cannot be read is absent, said, and keeps nothing else away', async () => {

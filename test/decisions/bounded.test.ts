@@ -6,7 +6,7 @@ import type { Standing } from '../../domain/keeper/messages.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { servicesText } from '../../domain/services/spec.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { isGate } from '../operations/harness/kills.ts';
+import { isExhaustive } from '../sampling.ts';
 import { eventually } from '../workflows/frame.ts';
 import { fails, inTurn, USUAL, type Script } from './cloud.ts';
 import { servicesOf, withSent, withServices } from './running-services.ts';
@@ -17,7 +17,7 @@ import { mustBeSmall, runsOf, type Event, type Runs } from './histories.ts';
 
 const ZONE = 'zone03';
 /** Of the services that a file names, how many it changes: each takes as long as a roll does. */
-const CHANGED = isGate ? 200 : 16;
+const CHANGED = isExhaustive ? 200 : 16;
 /** With 30 workers a zone has 300 parts. */
 const workers = [{ instanceType: 't3.medium', count: 30 }];
 

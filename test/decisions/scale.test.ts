@@ -4,7 +4,7 @@ import { after, before, suite, test } from 'node:test';
 import type { OperationType } from '../../domain/operations.ts';
 import { workersOf } from '../../domain/zone/pools.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { isGate } from '../operations/harness/kills.ts';
+import { isExhaustive } from '../sampling.ts';
 import { fails, type Script } from './cloud.ts';
 import { mustBeSmall, runsOf } from './histories.ts';
 import { Server } from './server.ts';
@@ -13,7 +13,7 @@ import { manifestOf } from './zone-store.ts';
 import { withWorkers } from './zones.ts';
 
 const ZONE = 'zone03';
-const WORKERS = isGate ? 500 : 80;
+const WORKERS = isExhaustive ? 500 : 80;
 /** So many have joined when the cloud refuses one. */
 const REFUSED_AT = WORKERS - 20;
 

@@ -24,11 +24,12 @@ import { planZone } from '../../domain/zone/plan.ts';
 import { printPlan } from '../../domain/zone/print-plan.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
+import { isExhaustive } from '../sampling.ts';
 import { someWorkers } from './workers.ts';
 import { zoneFacts } from './zone-fixtures.ts';
 
 const settings = {
-  numRuns: process.env['ZONEWRIGHT_GATE'] === '1' ? 10_000 : 200,
+  numRuns: isExhaustive ? 10_000 : 200,
   seed: Number(process.env['ZONEWRIGHT_SEED'] ?? Date.now() % 100_000),
 };
 const examples = join(import.meta.dirname, '../../examples');
@@ -172,10 +173,9 @@ test('services', () => {
 
 test('recipes', () => {
   const folder = join(examples, 'images/zone');
-  const resolveTool = () => assert.fail('nothing is obtained');
   return fc.assert(
     property(example('images/zone/recipe.yaml'), recipeSchema, (recipe) =>
-      checkSources(recipeSources.parse(recipe), { folder, resolveTool }),
+      checkSources(recipeSources.parse(recipe), folder, undefined),
     ),
     settings,
   );

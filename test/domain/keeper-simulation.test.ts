@@ -4,6 +4,7 @@ import { suite, test } from 'node:test';
 import type { Fence } from '../../domain/keeper/fence.ts';
 import { isOpen, next } from '../../domain/keeper/leases.ts';
 import type { Scope } from '../../domain/keeper/scope.ts';
+import { isExhaustive } from '../sampling.ts';
 import { exploreAll, exploreSome, type Explored } from './keeper/explore.ts';
 import { faultSteps, restoreSteps } from './keeper/faults.ts';
 import { beginning, keeperSteps, operationSteps, requestsOf, twoAtWork } from './keeper/model.ts';
@@ -70,7 +71,6 @@ function drawer(seed: number): () => number {
 
 const seed = Number(process.env['ZONEWRIGHT_SEED'] ?? Date.now() % 100_000);
 /** In the gate everything is looked at further. */
-const isGate = process.env['ZONEWRIGHT_GATE'] === '1';
 
 suite('never two at work', () => {
   const explore = (zone: Zone, faults: number, depth: number) =>
@@ -86,19 +86,19 @@ suite('never two at work', () => {
 
   for (const [what, scopes] of Object.entries(SCOPES))
     test(`on ${what}, when one thing goes wrong`, () => {
-      const explored = explore({ scopes }, 1, isGate ? Infinity : 19);
+      const explored = explore({ scopes }, 1, isExhaustive ? Infinity : 19);
       assertNever(explored, what);
-      assert.equal(explored.isAll, isGate);
+      assert.equal(explored.isAll, isExhaustive);
     });
 
   test('when two things go wrong, and when a database is restored', () => {
-    assertNever(explore({}, 2, isGate ? 30 : 16), 'two faults');
-    assertNever(explore({ isFamily: true }, 2, isGate ? 28 : 14), 'two faults, with a child');
-    assertNever(explore({ restores: true }, 1, isGate ? 30 : 14), 'a restored database');
+    assertNever(explore({}, 2, isExhaustive ? 30 : 16), 'two faults');
+    assertNever(explore({ isFamily: true }, 2, isExhaustive ? 28 : 14), 'two faults, with a child');
+    assertNever(explore({ restores: true }, 1, isExhaustive ? 30 : 14), 'a restored database');
   });
 
   test(`in long courses where everything goes wrong (seed ${seed})`, () => {
-    const drawn = { courses: isGate ? 20_000 : 400, length: 200, draw: drawer(seed) };
+    const drawn = { courses: isExhaustive ? 20_000 : 400, length: 200, draw: drawer(seed) };
     for (const zone of [{}, { isFamily: true }, ...Object.values(SCOPES).map((scopes) => ({ scopes }))]) {
       const steps = stepsOf({ ...zone, restores: true });
       assertNever(exploreSome(beginning(12), steps, twoAtWork(asking(zone)), drawn), 'drawn courses');

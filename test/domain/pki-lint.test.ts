@@ -13,6 +13,7 @@ import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { authorityProfiles } from '../../domain/pki/authorities.ts';
 import { ROLES } from '../../domain/pki/facts.ts';
 import { obtain } from '../../toolchain/index.ts';
+import { skipWithout } from '../optional-tools.ts';
 
 const DOMAIN = 'zone03.prod.example.com';
 const facts = {
@@ -24,7 +25,9 @@ const person = {
   ...{ dnsNames: [], ipAddresses: [], usages: ['client'] as const, lifetimeDays: 1 / 24 },
 };
 
-test('no certificate breaks a rule of the RFCs', { timeout: 900_000 }, async (t) => {
+const skip = await skipWithout('zlint');
+
+test('no certificate breaks a rule of the RFCs', { skip, timeout: 900_000 }, async (t) => {
   const zlint = await obtain('zlint');
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-lint-'));
   t.after(() => rmSync(folder, { recursive: true }));

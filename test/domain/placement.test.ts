@@ -8,9 +8,10 @@ import {
   type WorkerNode,
 } from '../../domain/services/placement.ts';
 import type { Placement } from '../../domain/resources/service-placement.ts';
+import { isExhaustive } from '../sampling.ts';
 
 const settings = {
-  numRuns: process.env['ZONEWRIGHT_GATE'] === '1' ? 50_000 : 1_500,
+  numRuns: isExhaustive ? 50_000 : 1_500,
   seed: Number(process.env['ZONEWRIGHT_SEED'] ?? Date.now() % 100_000),
 };
 

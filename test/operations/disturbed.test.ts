@@ -1,14 +1,17 @@
 /**
- * Every operation is run while activities run twice, calls fail before and after their effects, and its workers are
- * killed, also that of the zone on its border. Each time it succeeds, and what is there afterwards is what an
- * undisturbed run leaves: nothing twice, no orphan. Each disturbance alone is in the two files beside this one.
+ * CreateZone, BakeAmi and DestroyZone are run while activities run twice, calls fail before and after their effects,
+ * and workers are killed, including the one on the zone's border. Each time they succeed and leave what an undisturbed
+ * run leaves: no duplicate, no orphan. The gate runs all disturbances at once, with kill points drawn from the seed;
+ * `--exhaustive` also runs each alone, and kills at every point. Other operations: `test/zone/disturbed.test.ts`.
  */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
-import { faultsOf } from './harness/call-faults.ts';
+import { isExhaustive, onlyIfSampled } from '../sampling.ts';
+import { faultsOf, LOST, type Lost } from './harness/call-faults.ts';
 import { Chain } from './harness/chain.ts';
 import { drawnPoints } from './harness/killed-runs.ts';
+import { momentsOf } from './harness/moments.ts';
 import { restore } from './harness/restore.ts';
 import type { Phase } from './harness/run.ts';
 import { problems, withWorker } from './harness/scenario.ts';
@@ -16,6 +19,10 @@ import { SCENARIO_TYPES } from './harness/scenarios.ts';
 import { creationsOf, undo } from './harness/undo-on-nothing.ts';
 import { zoneHosts } from './harness/zone-hosts.ts';
 import { zoneIdentity } from './harness/zone-identity.ts';
+
+/** Each possible kill point is used in one of this many runs. */
+const KILL_ROUNDS = 5;
+const EXHAUSTIVE = onlyIfSampled(isExhaustive);
 
 suite('operations that are disturbed', () => {
   let chain: Chain;
@@ -48,6 +55,32 @@ suite('operations that are disturbed', () => {
     );
     assert.deepEqual(await zoneHosts(chain.lab.temporal, workflowsOf(phases)), [zoneIdentity('twice')]);
   });
+
+  test('each activity runs twice', EXHAUSTIVE, async () => {
+    await chain.comesToTheSame({ variant: 'twice' });
+  });
+
+  for (const lost of Object.keys(LOST) as Lost[]) {
+    for (const shift of [0, 1, 2]) {
+      test(`calls fail: ${lost}, the first after ${shift}`, EXHAUSTIVE, async () => {
+        await chain.comesToTheSame({ faults: (n) => faultsOf(chain.callsOf(n), lost, shift) });
+      });
+    }
+  }
+
+  for (let round = 0; round < KILL_ROUNDS; round++) {
+    test(`workers are killed at every ${KILL_ROUNDS}th point from ${round + 1} on`, EXHAUSTIVE, async (t) => {
+      const moments = new Map<string, readonly number[]>();
+      for (const { type, workflowId } of chain.reference.flatMap(({ ended }) => ended))
+        moments.set(type, await momentsOf(chain.lab.temporal, workflowId));
+      t.diagnostic([...moments].map(([type, all]) => `${type}: ${all.length} points`).join(', '));
+      assert.ok([...moments.values()].every((all) => all.length > KILL_ROUNDS));
+      await chain.killed(
+        (text) => t.diagnostic(text),
+        ({ type }) => (moments.get(type) ?? []).filter((_, n) => n % KILL_ROUNDS === round),
+      );
+    });
+  }
 
   test('each undo succeeds on nothing, and touches nothing', async () => {
     const { lab, reference } = chain;

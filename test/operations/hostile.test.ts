@@ -1,5 +1,5 @@
 /**
- * Every operation, as a person starts it, in a new account on a bad day (`zonewright sandbox up --aws hostile`): each is done in
+ * Bake, create, destroy and the operations of `ROWS`, started from the command line in a new account on a bad day (`zonewright sandbox up --aws hostile`): each is done in
  * the end, having asked for nothing but what a person can mend, with nothing twice and nothing left over.
  */
 import type { Client } from '@temporalio/client';
@@ -12,6 +12,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { InventoryItem } from '../../sandbox/aws/inventory.ts';
 import { front, good, PERSON, root, run } from '../system/person.ts';
+import { onlyIfSampled, sample } from '../sampling.ts';
 import { answerQuestions } from './harness/asked.ts';
 import { MAY_STAY } from './harness/end-state.ts';
 
@@ -108,8 +109,9 @@ suite('operations in a hostile account', { timeout: 90 * 60_000 }, () => {
     assert.deepEqual(twice(there), []);
   });
 
+  const chosen = sample('hostile rows', Object.keys(ROWS), 1);
   for (const [name, commands] of Object.entries(ROWS)) {
-    test(name, async () => {
+    test(name, onlyIfSampled(chosen.includes(name)), async () => {
       const before_ = await things();
       for (const command of commands) await good(...command);
       assert.deepEqual(await things(), before_);

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MAY_STAY } from './harness/end-state.ts';
-import { drawPoints, seed } from './harness/kills.ts';
+import { drawPoints, seed } from '../sampling.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { zoneImage } from './harness/recipes.ts';
 import { restore } from './harness/restore.ts';

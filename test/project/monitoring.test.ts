@@ -7,9 +7,12 @@ import { test } from 'node:test';
 import { obtain } from '../../toolchain/index.ts';
 import { haproxyProgram } from '../agents/haproxy-starter.ts';
 import { runCommand } from '../../toolchain/run.ts';
+import { skipWithout } from '../optional-tools.ts';
 
 const root = join(import.meta.dirname, '../..');
 const examples = join(root, 'examples/monitoring');
+
+const skip = await skipWithout('promtool');
 
 /** Those of Temporal's SDK that we speak of: https://docs.temporal.io/references/sdk-metrics */
 const SDK_METRICS = ['temporal_worker_task_slots_available', 'temporal_workflow_task_execution_failed'];
@@ -36,14 +39,14 @@ test('each metric is on the page, and alerts and dashboard are about those that 
   );
 });
 
-test('Prometheus takes the examples, and alerts fire when they shall and not before', async () => {
+test('Prometheus takes the examples, and alerts fire when they shall and not before', { skip }, async () => {
   const promtool = await obtain('promtool');
   const check = (...args: string[]) => runCommand(promtool, args, { cwd: examples });
   assert.match(await check('check', 'config', 'prometheus.yml'), /SUCCESS: \d+ rules found/);
   assert.match(await check('test', 'rules', 'alerts-test.yml'), /SUCCESS/);
 });
 
-test('Prometheus takes what zones are monitored with', async () => {
+test('Prometheus takes what zones are monitored with', { skip }, async () => {
   const cwd = join(root, 'examples/images/zone/files/monitoring');
   const promtool = await obtain('promtool');
   // Certificates are on the border.

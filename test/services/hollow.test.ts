@@ -38,8 +38,7 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
     await roll('web:1');
     const url = `http://127.0.0.1:${lab.zone.border.httpPort}/`;
     const host = `web.${lab.ground.domain}`;
-    // A busy computer answers late, which loses nothing.
-    const asked = { url, host, rate: 20, timeoutMs: 60_000 };
+    const asked = { url, host, rate: 50, timeoutMs: 10_000 };
     const loads = [true, false].map((keepAlive) => startLoad({ ...asked, keepAlive }));
     const router = async () => (await lab.zone.border.process.loaded()).current?.pid;
     const before = await router();

@@ -10,7 +10,7 @@ import { rollOptionsSchema } from '../../domain/services/roll.ts';
 import { servicesSchema } from '../../domain/services/spec.ts';
 import type { ApplyServicesResult } from '../../workflows/services/apply-services.ts';
 import type { RollResult } from '../../workflows/services/roll.ts';
-import { isGate, sampled } from '../operations/harness/kills.ts';
+import { isExhaustive, sampled } from '../sampling.ts';
 import { Laboratory } from './laboratory.ts';
 import { ModelZone } from './model.ts';
 
@@ -148,7 +148,7 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
     nothingWasLost('scaled');
   });
 
-  const chosen = isGate
+  const chosen = isExhaustive
     ? MOMENTS
     : [sampled('abort early', MOMENTS.slice(0, 6)), sampled('abort late', MOMENTS.slice(6))];
   for (const [step, laterMs] of chosen.filter((moment) => moment !== undefined)) {

@@ -11,6 +11,7 @@ import { isAlive, markedProcesses } from '../../sandbox/processes.ts';
 import { readState, type SandboxState } from '../../sandbox/state.ts';
 import { up } from '../../sandbox/up.ts';
 import { zonewright, type CliResult } from '../cli/cli.ts';
+import { SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
 import { root } from './person.ts';
 
 /** An empty home for a sandbox and a person without contexts; both go when the test ends. */
@@ -121,7 +122,7 @@ describe('the sandbox, asked with keys that are not its own', { skip: !isRoot &&
     ['image', 'list'],
     ['zone', 'list'],
     ['zone', 'plan', join(root, 'examples/zone.yaml')],
-    ['image', 'bake', join(root, 'examples/images/zone')],
+    ['image', 'bake', join(root, 'examples/images/zone'), '--kubernetes', SANDBOX_KUBERNETES],
   ];
   for (const args of commands) {
     test(args.slice(0, 2).join(' '), async (t) => {

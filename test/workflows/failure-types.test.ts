@@ -22,7 +22,7 @@ const timeout = (lastAttempt?: Error): Error =>
   defaultFailureConverter.failureToError(
     {
       message: 'timed out',
-      timeoutFailureInfo: { timeoutType: encodeTimeoutType(TimeoutType.SCHEDULE_TO_CLOSE) },
+      timeoutFailureInfo: { timeoutType: encodeTimeoutType(TimeoutType.SCHEDULE_TO_CLOSE) ?? null },
       cause: lastAttempt
         ? defaultFailureConverter.errorToFailure(lastAttempt, defaultPayloadConverter)
         : null,

@@ -8,10 +8,13 @@ import { after, before, suite, test } from 'node:test';
 import { run } from '../../sandbox/network/commands.ts';
 import { entering, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
 import { front, good, root, until } from '../system/person.ts';
+import { skipWithout } from '../optional-tools.ts';
 import { addOnsOf, carryImages, DIARY } from './add-ons.ts';
 import { OwnZone } from './own-zone.ts';
 
-suite('a zone with the add-ons of the examples', { timeout: 3_600_000 }, () => {
+const skip = await skipWithout('add-ons', 'helm');
+
+suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, () => {
   const zone = new OwnZone(13);
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-add-ons-'));
   let border: Machine;
@@ -82,26 +85,46 @@ suite('a zone with the add-ons of the examples', { timeout: 3_600_000 }, () => {
     );
   });
 
-  test('a policy lets in pods of its namespace, and no other; that of the dashboard none', async (t) => {
-    const rules = await run('nsenter', [
-      ...entering(worker)[1].slice(0, 2),
-      ...'--net nft list ruleset'.split(' '),
-    ]);
-    const from = (pod: string, url: string) => ask(`exec ${pod} -- timeout 5 wget -qO- ${url}`);
-    const guarded = async (pods: string, path: string, answer: RegExp) => {
-      const address = await said(`pods ${pods}`, '.items[0].status.podIP');
-      const url = `http://${address}:8080/${path}`;
-      if (/\bqueue\b/.test(rules)) return url;
-      t.diagnostic('this kernel has no NFT_QUEUE: the test leads packets to the controller, by iptables');
-      assert.match(await from('deploy/open', url), answer);
+  const from = (pod: string, url: string) => ask(`exec ${pod} -- timeout 5 wget -qO- ${url}`);
+  const addressOf = (pods: string) => said(`pods ${pods}`, '.items[0].status.podIP');
+  const guardedAddresses = async () =>
+    [await addressOf('-n web -l app=closed'), await addressOf('-n dashboard')] as const;
+  /** The controller filters through an nftables queue, which a kernel can be built without. */
+  const kernelCanQueue = async (): Promise<boolean> => {
+    const rule = 'table ip probe { chain probe { queue num 1; }; }';
+    const args = [...entering(worker)[1].slice(0, 2), '--net', 'nft', '--check', rule];
+    return run('nsenter', args).then(
+      () => true,
+      (error: unknown) => {
+        assert.match(String(error), /No such file or directory|not supported/);
+        return false;
+      },
+    );
+  };
+  const assertPoliciesHold = async () => {
+    const [closed, dashboard] = await guardedAddresses();
+    assert.equal(await from('-n web deploy/friend', `http://${closed}:8080/`), 'closed\n');
+    await assert.rejects(from('deploy/open', `http://${closed}:8080/`), /exit code 143/);
+    await assert.rejects(from('deploy/open', `http://${dashboard}:8080/health`), /exit code 143/);
+  };
+
+  test('as installed, a policy admits only pods of its namespace, and that of the dashboard admits none', async (t) => {
+    if (!(await kernelCanQueue()))
+      return t.skip('this kernel has no NFT_QUEUE, so network policies are NOT enforced');
+    await assertPoliciesHold();
+  });
+
+  test('the policy controller judges packets correctly when the test itself sends them there with iptables', async (t) => {
+    if (await kernelCanQueue())
+      return t.skip('this kernel has NFT_QUEUE, so the policies were tested as installed');
+    const [closed, dashboard] = await guardedAddresses();
+    assert.equal(await from('deploy/open', `http://${closed}:8080/`), 'closed\n');
+    assert.match(await from('deploy/open', `http://${dashboard}:8080/health`), /OK/);
+    for (const address of [closed, dashboard]) {
       const rule = `FORWARD -d ${address} -m conntrack --ctstate NEW -j NFQUEUE --queue-num 98`;
       await inside(worker, ...`iptables -t mangle -A ${rule}`.split(' '));
-      return url;
-    };
-    const closed = await guarded('-n web -l app=closed', '', /^closed\n$/);
-    assert.equal(await from('-n web deploy/friend', closed), 'closed\n');
-    await assert.rejects(from('deploy/open', closed), /exit code 143/);
-    await assert.rejects(from('deploy/open', await guarded('-n dashboard', 'health', /OK/)), /exit code 143/);
+    }
+    await assertPoliciesHold();
   });
 
   test('a Service gets a load balancer that answers, and that is no drift', async () => {

@@ -8,6 +8,7 @@ import { watchId } from '../../domain/zone/watch.ts';
 import { kubectl, powerCut } from '../system/machines.ts';
 import { front, good, json, operations, run, until } from '../system/person.ts';
 import { copyTemporal, loseTemporal } from '../system/temporal-database.ts';
+import { assertRequests } from '../request-loss.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
 
@@ -57,9 +58,9 @@ suite('a zone of machines whose Temporal is lost', { timeout: 2_400_000 }, () =>
     await good('op', 'show', ROLL, '--follow');
     const now = await pods();
     assert.deepEqual([now.length, now.filter((pod) => both.includes(pod))], [2, []]);
-    const { sent, failed, errors } = load.report();
-    t.diagnostic(`${failed} of ${sent} requests failed`);
-    assert.deepEqual([sent > 100, failed, errors], [true, 0, {}]);
+    const report = await load.stop();
+    t.diagnostic(`${report.failed} of ${report.sent} requests failed`);
+    assertRequests(report, { minSent: 200 });
   });
 
   test('restored from before its creation: it is not made twice, and is adopted as it is', async () => {

@@ -11,6 +11,7 @@ import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { discoveryAccess, ETCDCTL } from '../operations/harness/discovery-keys.ts';
 import { inside, powerCut } from '../system/machines.ts';
 import { good, json, sandbox, until } from '../system/person.ts';
+import { assertRequests } from '../request-loss.ts';
 import { OwnZone } from './own-zone.ts';
 
 suite('a zone that is changed', { timeout: 2_400_000 }, () => {
@@ -112,9 +113,9 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
       'border.instanceType': 't3.medium',
       'director.instanceType': 'm6i.large',
     });
-    const { sent, failed, errors } = load.report();
-    t.diagnostic(`${failed} of ${sent} requests failed`);
-    assert.deepEqual([sent > 100, failed, errors], [true, 0, {}]);
+    const report = await load.stop();
+    t.diagnostic(`${report.failed} of ${report.sent} requests failed`);
+    assertRequests(report, { minSent: 200 });
     assert.equal((await fromOutside(`border.${zone.domain}`)).length, 2);
     assert.match((await good('etcd', 'backups', zone.name)).stdout, /before-update.*proven/);
     assert.match((await zone.update({}, '--plan')).stdout, /is as the file says/);
@@ -126,13 +127,17 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
     const old = await zone.machine('border-1');
     const load = zone.load();
     t.after(() => load.stop());
+    const fromMs = load.report().seconds * 1_000;
     await powerCut(old);
     const seconds = await zone.watchSays('that it has replaced one', ({ done }) => done.length === 1);
-    const { sent, failed } = load.report();
-    t.diagnostic(`replaced after ${seconds} s; ${failed} of ${sent} requests failed`);
+    const report = await load.stop();
+    t.diagnostic(
+      `replaced after ${seconds} s; of ${report.sent} requests failed: ${JSON.stringify(report.failures)}`,
+    );
     assert.equal((await fetch(`http://${old.publicIp}/web`)).status, 200);
-    // Those that were on their way to it; whoever comes later tries the next address, as browsers do.
-    assert.ok(failed <= 10, `${failed} of ${sent}`);
+    // Only requests on connections that were open to that border may fail, each connection once and within the 5 s for
+    // which an idle one is kept. New connections try the next address, as browsers do.
+    assertRequests(report, { minSent: 200, outage: { fromMs, untilMs: fromMs + 10_000, maxFailures: 5 } });
   });
 
   test('goes back to one border, and keeps nothing of the other', async () => {

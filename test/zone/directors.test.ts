@@ -1,14 +1,16 @@
 /**
- * Directors of the shared zone: from one to three, one power-cut, back to one. With the gate, the first director goes
+ * Directors of the shared zone: from one to three, one power-cut, back to one. Then the first director goes
  * as well, and a new one takes its slot.
  */
 import assert from 'node:assert/strict';
 import { before, suite, test, type TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
 import { good, json, run, until } from '../system/person.ts';
+import { assertRequests } from '../request-loss.ts';
+import { DIRECTOR_OUTAGE, startApiRequests } from './api-requests.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
-const GATE = process.env['ZONEWRIGHT_GATE'] === '1';
 const PKI = '/etc/zonewright/pki';
 
 suite('directors', { timeout: 1_800_000 }, () => {
@@ -88,23 +90,12 @@ suite('directors', { timeout: 1_800_000 }, () => {
   test('one loses its power: the API answers on, nodes stay ready, and the healthy ones must stay', async (t) => {
     const cut = Date.now();
     await powerCut(named('director-1'));
-    let [failed, slowest] = [0, 0];
-    while (Date.now() - cut < 12_000) {
-      const asked = Date.now();
-      const answered = await kubectl(
-        border(),
-        '--request-timeout=8s',
-        'get',
-        '--raw',
-        '/api/v1/namespaces/default',
-      )
-        .then(() => true)
-        .catch(() => false);
-      if (!answered) failed += 1;
-      slowest = Math.max(slowest, Date.now() - asked);
-    }
-    t.diagnostic(`after the cut: slowest answer ${slowest} ms, ${failed} failed`);
-    assert.ok(slowest < 8_000, `slowest ${slowest} ms`);
+    const stop = startApiRequests(border());
+    await sleep(15_000);
+    const requests = await stop();
+    t.diagnostic(`after the cut: ${JSON.stringify(requests)}`);
+    assertRequests(requests, { minSent: 10, outage: DIRECTOR_OUTAGE });
+    assert.ok(requests.slowestMs < 8_000, `a request ran into its time-out after ${requests.slowestMs} ms`);
     // Every kubelet has written since: its way leads around the dead one.
     await until('every node to have reported since', 15, async () =>
       (await renewals()).every((at) => at > cut + 5_000),
@@ -137,7 +128,7 @@ suite('directors', { timeout: 1_800_000 }, () => {
     );
   });
 
-  test('the first goes like any other, and a new one takes its slot', { skip: !GATE }, async (t) => {
+  test('the first goes like any other, and a new one takes its slot', async (t) => {
     const genesis = named('director-0').id;
     await join(t, 'director-1');
     await remove(t, 'director-0');

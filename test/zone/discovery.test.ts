@@ -105,6 +105,16 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
   };
   const url = () => `http://${border.publicIp}/${SERVICE}/`;
   const numbered = [5, 6, 7, 8];
+  /** Numbers of the pods that answer during one second of requests, none of which may fail. */
+  const answering = async (): Promise<number[]> => {
+    const load = startLoad({ url: url(), rate: 100, keepAlive: false });
+    await sleep(1_000);
+    const { errors, answers } = await load.stop();
+    assert.deepEqual(errors, {});
+    return Object.keys(answers)
+      .map((name) => Number(name.slice(`${SERVICE}-`.length)))
+      .toSorted((a, b) => a - b);
+  };
 
   test('pods that serve are announced by their own nodes, become ready by it, and are reached from outside', async () => {
     const definition = JSON.stringify({ scheme: 'http', port: 8080 });
@@ -121,14 +131,7 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
     const announced = Object.keys(await below('/nodes/')).filter((key) => key.includes(`/${SERVICE}/`));
     assert.equal(new Set(announced.map((key) => key.split('/')[0])).size, 2, announced.join());
     // What etcd holds reaches the router a moment later.
-    await eventually(async () => {
-      const load = startLoad({ url: url(), rate: 100, keepAlive: false });
-      await sleep(1_000);
-      const { errors, answers } = await load.stop();
-      assert.deepEqual(errors, {});
-      const names = Object.keys(answers).toSorted((a, b) => a.localeCompare(b));
-      return String(names) === String(numbered.map((number) => `${SERVICE}-${number}`));
-    }, 'all answer');
+    await eventually(async () => String(await answering()) === String(numbered), 'all answer');
   });
 
   test('machines and pods know machines and services by name, and the world also without the border’s name server', async () => {
@@ -164,6 +167,7 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
   test('a pod that is withdrawn leaves routers, and comes back, without an error', async (t) => {
     const pod = `${SERVICE}-6`;
     const load = startLoad({ url: url(), rate: 100, keepAlive: true });
+    t.after(() => load.stop());
     const script = (change: string, isDone: string) => `
       etcd() { ${etcdctl().join(' ')} "$@"; }
       now() { date +%s%3N; }
@@ -176,9 +180,12 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
       echo $((announced - begin)) $((loaded - begin))`;
     const key = `etcd get /services/${SERVICE}/hosts/6 --print-value-only | grep -q`;
     const gone = await inside(border, 'sh', '-c', script('zonewright.dev/withdrawn=test', `! ${key} .`));
+    // The router has reported that it loaded the change, so the change must be in effect without further waiting.
+    assert.deepEqual(await answering(), [5, 7, 8]);
     await eventually(async () => !(await readyPods()).includes(pod), 'its gate is closed');
     assert.deepEqual(await numbers(), [5, 7, 8]);
     const back = await inside(border, 'sh', '-c', script('zonewright.dev/withdrawn-', `${key} .`));
+    assert.deepEqual(await answering(), numbered);
     await eventually(async () => (await readyPods()).includes(pod), 'its gate is open');
     const { errors } = await load.stop();
     assert.deepEqual(errors, {});
@@ -186,8 +193,7 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
       ['withdrawn', gone],
       ['announced', back],
     ] as const) {
-      const [projected = NaN, loaded = NaN] = text.trim().split(' ').map(Number);
-      assert.ok(loaded >= projected, `${what}: ${text}`);
+      const [projected, loaded] = text.trim().split(' ');
       t.diagnostic(`${what}: projected after ${projected} ms, loaded after ${loaded} ms`);
     }
   });

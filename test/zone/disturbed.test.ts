@@ -6,19 +6,22 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { differences } from '../operations/harness/end-state.ts';
-import { isGate, sampled, seed } from '../operations/harness/kills.ts';
+import { isExhaustive, onlyIfSampled, sample, sampled, seed } from '../sampling.ts';
 import { applyService, SERVICE } from '../operations/harness/service-steps.ts';
 import { DisturbedZone, modesOf } from '../operations/harness/zone-modes.ts';
-import { WORKER_ROWS, ZONE_ROWS } from '../operations/harness/zone-rows.ts';
+import { DIRECTOR_ROWS, WORKER_ROWS, ZONE_ROWS } from '../operations/harness/zone-rows.ts';
 import { zoneState } from '../operations/harness/zone-state.ts';
 import { kubectl, machinesOf } from '../system/machines.ts';
 import { ZONE } from './shared-zone.ts';
 
-/** Outside of the gate all rows but one are run, each in one of these. */
-const SAMPLED = ['all at once', 'aborted, then run'];
-/** Those about workers have a file of their own in the gate. */
-const rows = isGate ? ZONE_ROWS : [...ZONE_ROWS, ...WORKER_ROWS];
-const leftOut = sampled('left out', rows);
+const ROWS = [...ZONE_ROWS, ...WORKER_ROWS, ...DIRECTOR_ROWS];
+/** Rows that add or replace machines take minutes each, so a sample has only one of them. */
+const sampledRows = [
+  ...sample('zone rows', ZONE_ROWS, 2),
+  ...sample('machine rows', [...WORKER_ROWS, ...DIRECTOR_ROWS], 1),
+];
+/** A sampled row runs in one of these modes; the first includes all the others. */
+const SAMPLED_MODES = ['all at once', 'aborted, then run'];
 
 suite('operations on a zone, disturbed', () => {
   let zone: DisturbedZone;
@@ -27,10 +30,11 @@ suite('operations on a zone, disturbed', () => {
   });
   after(() => zone.close());
 
-  for (const row of rows) {
+  for (const row of ROWS) {
     for (const [name, disturb] of modesOf(row)) {
-      const drawn = row !== leftOut && sampled(row.name, row.isOneAct ? ['all at once'] : SAMPLED) === name;
-      test(`${row.name}; ${name}`, { skip: isGate || drawn ? false : 'only in gate' }, async (t) => {
+      const mode = row.isOneAct ? 'all at once' : sampled(row.name, SAMPLED_MODES);
+      const isSampled = isExhaustive || (sampledRows.includes(row) && name === mode);
+      test(`${row.name}; ${name}`, onlyIfSampled(isSampled), async (t) => {
         t.diagnostic(`seed ${seed}`);
         await disturb(zone, row, (text) => t.diagnostic(text));
       });

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { before, suite, test } from 'node:test';
 import type { Machine } from '../system/machines.ts';
 import { until } from '../system/person.ts';
+import { onlyIfSampled, sample } from '../sampling.ts';
 import { nft, send } from './mishaps.ts';
 import { illsOf } from './own-zone.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
@@ -47,8 +48,9 @@ suite('the health of a zone', { timeout: 2_400_000 }, () => {
     await heals();
   });
 
+  const chosen = sample('health', LAYERS, 3).map(([first]) => first);
   for (const [first, name, broken] of LAYERS)
-    test(`begins with ${String(first)}`, async (t) => {
+    test(`begins with ${String(first)}`, onlyIfSampled(chosen.includes(first)), async (t) => {
       const mend = await broken(machines.get(name) ?? assert.fail(name));
       t.after(() => mend().then(heals));
       const ills = await until('it to be ill', 120, async () => (await illsOf(ZONE))[0], 2_000);

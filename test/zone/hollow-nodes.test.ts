@@ -15,8 +15,9 @@ import { runFleet } from './hollow/fleet.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
 import { MANY } from '../../sandbox/aws/profiles.ts';
+import { isExhaustive } from '../sampling.ts';
 
-const WORKERS = Number(process.env['HOLLOW_NODES'] ?? 500);
+const WORKERS = Number(process.env['HOLLOW_NODES'] ?? (isExhaustive ? 500 : 40));
 const HOLLOW = 't3.large';
 const KEEP = ['--yes', '--on-failure', 'keep'];
 

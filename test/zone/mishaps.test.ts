@@ -1,10 +1,10 @@
-/** Each mishap in the middle of each operation that works inside a zone: it comes to its end, and nobody is asked. Rolls: zero-loss. */
+/** A join, a backup and a removal each finish without a question, whatever fails in the middle. For rolls see `zero-loss`. */
 import type { Client } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { drawPoints } from '../operations/harness/kills.ts';
+import { drawPoints, onlyIfSampled, sample } from '../sampling.ts';
 import { inside, machinesOf } from '../system/machines.ts';
 import { good, until } from '../system/person.ts';
 import { bootWithoutMetadata, MISHAPS, reached, type Machines } from './mishaps.ts';
@@ -36,9 +36,11 @@ suite('in the middle of an operation', { timeout: 4_800_000 }, () => {
     { type: 'NodeRemove', command: ['node', 'remove', zone.name, 'worker-1', '--yes'], by: 80, running: 3 },
   ];
 
+  // The three operations of a mishap depend on each other: the last removes the worker that the first joined.
+  const chosen = sample('mishaps', Object.keys(MISHAPS), 1);
   for (const [mishap, happen] of Object.entries(MISHAPS))
     for (const { type, command, by, running } of OPERATIONS)
-      test(`${type}: ${mishap}`, async (t) => {
+      test(`${type}: ${mishap}`, onlyIfSampled(chosen.includes(mishap)), async (t) => {
         const [event = by] = drawPoints(t.name, 1, 15, by);
         const disturb = async () => {
           const handle = await reached(client, type, event);

@@ -15,7 +15,6 @@ import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } f
 import { front, good, inventory, json, keysBelow, run, until } from '../system/person.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 
-const GATE = process.env['ZONEWRIGHT_GATE'] === '1';
 const WORKER = 'worker-2';
 const JOIN = `join-${ZONE}-${WORKER}`;
 const REMOVE = `remove-${ZONE}-${WORKER}`;
@@ -227,40 +226,32 @@ suite('workers', { timeout: 1_800_000 }, () => {
     assert.deepEqual(withoutTold(await parts()), withoutTold(found));
   });
 
-  test(
-    'a join that is aborted half way leaves nothing but what its machine said',
-    { skip: !GATE },
-    async () => {
-      const before_ = await nodeNames();
-      await good('node', 'join', ZONE, '--yes', '--detach');
-      await until('the machine', 120, async () =>
-        (await json<{ steps: { step: string; state: string }[] }>('op', 'show', JOIN)).steps.some(
-          ({ step, state }) => step.endsWith('/instance') && state === 'done',
-        ),
-      );
-      await good('op', 'abort', JOIN, '--yes');
-      const ended = await run('op', 'show', JOIN, '--follow', '--json');
-      assert.match(ended.stdout, /Aborted; everything was undone/);
-      assert.deepEqual(await nodeNames(), before_);
-      assert.deepEqual(withoutTold(await parts()), withoutTold(found));
-    },
-  );
+  test('a join that is aborted half way leaves nothing but what its machine said', async () => {
+    const before_ = await nodeNames();
+    await good('node', 'join', ZONE, '--yes', '--detach');
+    await until('the machine', 120, async () =>
+      (await json<{ steps: { step: string; state: string }[] }>('op', 'show', JOIN)).steps.some(
+        ({ step, state }) => step.endsWith('/instance') && state === 'done',
+      ),
+    );
+    await good('op', 'abort', JOIN, '--yes');
+    const ended = await run('op', 'show', JOIN, '--follow', '--json');
+    assert.match(ended.stdout, /Aborted; everything was undone/);
+    assert.deepEqual(await nodeNames(), before_);
+    assert.deepEqual(withoutTold(await parts()), withoutTold(found));
+  });
 
-  test(
-    'a worker that is switched off loses its pods only after Kubernetes is told so',
-    { skip: !GATE },
-    async (t) => {
-      await good('node', 'join', ZONE, '--yes');
-      await serveOn(WORKER_SLOT);
-      const machine = await worker();
-      await powerCut(machine);
-      await measured(t, REMOVE, 'node', 'remove', ZONE, WORKER, '--yes');
-      await kubectl(border, 'delete', 'deployment/kept');
-      // What the machines of joins before it said is still there.
-      assert.deepEqual(withoutTold(await parts()), withoutTold(found));
-      assert.equal((await nodeNames()).length, 2);
-    },
-  );
+  test('a worker that is switched off loses its pods only after Kubernetes is told so', async (t) => {
+    await good('node', 'join', ZONE, '--yes');
+    await serveOn(WORKER_SLOT);
+    const machine = await worker();
+    await powerCut(machine);
+    await measured(t, REMOVE, 'node', 'remove', ZONE, WORKER, '--yes');
+    await kubectl(border, 'delete', 'deployment/kept');
+    // What the machines of joins before it said is still there.
+    assert.deepEqual(withoutTold(await parts()), withoutTold(found));
+    assert.equal((await nodeNames()).length, 2);
+  });
 
   /** A web server that runs on one worker only. */
   async function serveOn(slot: string): Promise<void> {

@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inside, kubectl, powerCut } from '../system/machines.ts';
-import { front, good, root, run, until } from '../system/person.ts';
+import { front, good, root, run } from '../system/person.ts';
+import { assertRequests } from '../request-loss.ts';
 import { lookup, OwnZone } from './own-zone.ts';
 
 suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_000 }, () => {
@@ -119,20 +120,24 @@ suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_00
     await good('node', 'replace', zone.name, 'border-0', '--yes', '--on-failure', 'keep').finally(() =>
       load.stop(),
     );
-    const { sent, failed, errors } = load.report();
-    t.diagnostic(`${failed} of ${sent} requests failed`);
-    assert.deepEqual([sent > 0, failed, errors], [true, 0, {}]);
+    const report = load.report();
+    t.diagnostic(`${report.failed} of ${report.sent} requests failed`);
+    assertRequests(report, { minSent: 200 });
   });
 
-  test('a border without power is passed by, though nobody replaces it', async () => {
-    await powerCut(await zone.machine('border-1'));
-    const losesNone = async () => {
-      await sleep(15_000);
-      const load = zone.load();
-      await sleep(3_000);
-      const { sent, failed } = await load.stop();
-      return sent > 20 && failed === 0;
-    };
-    assert.ok(await until('no request to fail', 90, losesNone));
+  test('the load balancer stops using a border without power within 20 s', async (t) => {
+    const load = zone.load();
+    t.after(() => load.stop());
+    const border = await zone.machine('border-1');
+    const fromMs = load.report().seconds * 1_000;
+    await powerCut(border);
+    await sleep(30_000);
+    const report = await load.stop();
+    const lastMs = Math.max(fromMs, ...report.failures.map(({ sentMs }) => sentMs));
+    t.diagnostic(
+      `${report.failed} of ${report.sent} requests failed, the last after ${Math.round(lastMs - fromMs)} ms`,
+    );
+    // It takes two failed health checks, 5 s apart. Until then at most every second request goes to the dead border.
+    assertRequests(report, { minSent: 500, outage: { fromMs, untilMs: fromMs + 20_000, maxFailures: 200 } });
   });
 });

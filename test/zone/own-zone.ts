@@ -12,7 +12,8 @@ import { zoneName } from '../../domain/zone/spec.ts';
 import { readWatch } from '../../clients/zones/watch.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { Watched } from '../../domain/zone/watch.ts';
-import { startLoad, type Load } from '../../sandbox/load/load.ts';
+import { startLoad, type Load, type LoadReport } from '../../sandbox/load/load.ts';
+import { together } from '../../sandbox/load/together.ts';
 import { machinesOf, type Machine } from '../system/machines.ts';
 import { good, root, run, until } from '../system/person.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
@@ -101,15 +102,21 @@ export class OwnZone {
     await good('service', 'apply', file, '--zone', this.name, '--yes', '--soak', '1s');
   }
 
-  /** People who ask it by the name of all borders. */
+  /**
+   * 20 requests a second to the name of all borders, half of them over keep-alive connections. A request that gets no
+   * answer for 10 s has failed.
+   */
   load(): Load {
-    return startLoad({
-      url: `http://border.${this.domain}/web`,
-      rate: 10,
-      keepAlive: false,
-      lookup: lookup(),
-      timeoutMs: 30_000,
-    });
+    const url = `http://border.${this.domain}/web`;
+    const loads = [true, false].map((keepAlive) =>
+      startLoad({ url, rate: 10, keepAlive, lookup: lookup(), timeoutMs: 10_000 }),
+    );
+    // Both loads run over the same time, so their durations must not be added.
+    const sum = (reports: readonly LoadReport[]) => ({ ...together(reports)!, seconds: reports[0]!.seconds });
+    return {
+      report: () => sum(loads.map((load) => load.report())),
+      stop: async () => sum(await Promise.all(loads.map((load) => load.stop()))),
+    };
   }
 
   async heals(): Promise<void> {

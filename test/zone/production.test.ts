@@ -17,9 +17,10 @@ import type { Explanation } from '../../domain/explain.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import type { Watched } from '../../domain/zone/watch.ts';
-import { isGate } from '../operations/harness/kills.ts';
+import { assertRequests } from '../request-loss.ts';
 import { inside, isReady, kubectl, machinesOf, nodes, powerCut, type Machine } from '../system/machines.ts';
 import { front, good, inventory, json, run, until } from '../system/person.ts';
+import { DIRECTOR_OUTAGE, startApiRequests } from './api-requests.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
 
 const ZONE = 'zone06';
@@ -105,29 +106,6 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     await memberOf(named(name), 2389, '/etc/zonewright/pki/discovery-'),
   ];
 
-  /** Asks the API server from a border until it is told to stop. */
-  function askAll() {
-    let goesOn = true;
-    const answers = { asked: 0, failed: [] as string[], slowestMs: 0 };
-    const ask = async () => {
-      while (goesOn) {
-        const since = Date.now();
-        const path = '/api/v1/namespaces/default';
-        await kubectl(named('border-0'), '--request-timeout=8s', 'get', '--raw', path).catch(
-          (error: unknown) => answers.failed.push(String(error)),
-        );
-        answers.asked += 1;
-        answers.slowestMs = Math.max(answers.slowestMs, Date.now() - since);
-      }
-      return answers;
-    };
-    const asked = ask();
-    return () => {
-      goesOn = false;
-      return asked;
-    };
-  }
-
   for (const [name, state] of [
     ['director-1', 'at work'],
     ['director-2', 'dead'],
@@ -135,19 +113,15 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     test(`another machine takes the place of a director that is ${state}, as the same member of etcd`, async (t) => {
       const [old, before] = [named(name).id, await identity(name)];
       if (state === 'dead') await powerCut(named(name));
-      const stop = askAll();
+      const stop = startApiRequests(named('border-0'));
       const since = Date.now();
-      await good('node', 'replace', ZONE, name, '--yes');
-      const seconds = ((Date.now() - since) / 1000).toFixed(1);
-      const { asked, failed, slowestMs } = await stop();
-      t.diagnostic(
-        `${seconds} s; API: ${asked} answers, the slowest after ${slowestMs} ms, ${failed.length} failed ${failed.join()}`,
-      );
+      await good('node', 'replace', ZONE, name, '--yes').finally(stop);
+      const requests = await stop();
+      t.diagnostic(`${((Date.now() - since) / 1000).toFixed(1)} s; API: ${JSON.stringify(requests)}`);
       machines = await machinesOf(ZONE);
       assert.notEqual(named(name).id, old);
       assert.deepEqual(await identity(name), before);
-      // The proxy cuts what is on its way to a dead one in the moment in which it gives that one up: test/agents/api-proxy.
-      assert.ok(failed.length <= (state === 'dead' ? 1 : 0), failed.join());
+      assertRequests(requests, { minSent: 10, outage: state === 'dead' ? DIRECTOR_OUTAGE : undefined });
       await until('the zone to be healthy', 60, async () => (await show()).health === 'healthy');
     });
 
@@ -168,21 +142,22 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     await good('zone', 'watch', ZONE, '--end');
   });
 
-  test(
-    'two directors lose their power, and with them etcd its quorum: the zone is restored',
-    { skip: !isGate },
-    async () => {
-      await good('etcd', 'backup', ZONE);
-      for (const name of ['director-1', 'director-2']) await powerCut(named(name));
-      for (const name of ['director-1', 'director-2']) {
-        await good('node', 'remove', ZONE, name, '--force', '--yes', '--detach');
-        await answered(`remove-${ZONE}-${name}`, 'terminate');
-      }
-      await good('etcd', 'restore', ZONE, 'latest', '--yes', '--detach');
-      await answered(`restore-${ZONE}`, 'restore');
-      await until('the zone to be healthy', 120, async () => (await show()).health === 'healthy');
-    },
-  );
+  test('two directors lose their power, and with them etcd its quorum: the zone is restored', async () => {
+    const ask = (...args: string[]) => kubectl(named('border-0'), ...args);
+    await ask('create', 'configmap', 'before-backup', '--from-literal=word=kept');
+    await good('etcd', 'backup', ZONE);
+    await ask('create', 'configmap', 'after-backup');
+    for (const name of ['director-1', 'director-2']) await powerCut(named(name));
+    for (const name of ['director-1', 'director-2']) {
+      await good('node', 'remove', ZONE, name, '--force', '--yes', '--detach');
+      await answered(`remove-${ZONE}-${name}`, 'terminate');
+    }
+    await good('etcd', 'restore', ZONE, 'latest', '--yes', '--detach');
+    await answered(`restore-${ZONE}`, 'restore');
+    await until('the zone to be healthy', 120, async () => (await show()).health === 'healthy');
+    assert.equal(await ask('get', 'configmap', 'before-backup', '-o', 'jsonpath={.data.word}'), 'kept');
+    assert.equal(await ask('get', 'configmap', 'after-backup', '--ignore-not-found'), '');
+  });
 
   test('a border that loses its power is done without', async () => {
     await powerCut(named('border-0'));

@@ -4,9 +4,10 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import { drawPoints } from '../operations/harness/kills.ts';
+import { drawPoints, onlyIfSampled, sample } from '../sampling.ts';
 import { bornAt, machinesOf, reboot } from '../system/machines.ts';
 import { good, root, until } from '../system/person.ts';
+import { SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
 import { reached, send } from './mishaps.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
@@ -16,7 +17,7 @@ suite('all machines boot again', { timeout: 4_800_000 }, () => {
   let client: Client;
   before(async () => {
     await sharedSandbox();
-    await good('image', 'bake', `${root}/examples/images/zone`);
+    await good('image', 'bake', `${root}/examples/images/zone`, '--kubernetes', SANDBOX_KUBERNETES);
     client = await connectTemporal(loadContext('sandbox'));
   });
   after(() => client.connection.close());
@@ -70,8 +71,12 @@ suite('all machines boot again', { timeout: 4_800_000 }, () => {
     assert.ok(((await handle.describe()).closeTime ?? since) > since, 'it had ended before');
   }
 
+  // The machine counts above assume that UpdateZone has run, and EtcdRestore needs the backup of ProveBackup.
+  const required = ['CreateZone', 'ProveBackup', 'UpdateZone', 'DestroyZone'];
+  const others = LIFE.map(([type]) => type).filter((type) => !required.includes(type));
+  const chosen = [...required, ...sample('reboots', others, 1)];
   for (const [type, start, by, running] of LIFE)
-    test(`in the middle of ${type}`, async (t) => {
+    test(`in the middle of ${type}`, onlyIfSampled(chosen.includes(type)), async (t) => {
       const [event = by] = drawPoints(t.name, 1, 10, by);
       t.diagnostic(`after event ${event}`);
       await Promise.all([rebootAt(type, event), start()]);

@@ -1,10 +1,11 @@
 /** What clients and routers see of the service, from the moment it is asked until it is stopped. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import type { Failure, Load, LoadReport } from '../../sandbox/load/load.ts';
+import type { Load, LoadReport } from '../../sandbox/load/load.ts';
 import { together } from '../../sandbox/load/together.ts';
 import { discoveryAccess } from '../operations/harness/discovery-keys.ts';
 import { entering, inside, type Machine } from '../system/machines.ts';
+import type { Outage } from '../request-loss.ts';
 import { startLoads } from './web-service.ts';
 
 /** Requests each second, over connections that are kept and over new ones: a busy computer carries them, too. */
@@ -28,8 +29,8 @@ export interface Recorded {
   readonly samples: readonly Sample[];
   /** When something was done to the zone. */
   readonly marks: readonly number[];
-  /** Failed, though what died was gone before they were sent. */
-  readonly unexcused: readonly Failure[];
+  /** Absent when no request may fail. */
+  readonly outage: Outage | undefined;
 }
 
 export class Recording {
@@ -39,7 +40,7 @@ export class Recording {
   readonly #announced: Set<string>;
   readonly #samples: Sample[] = [];
   readonly #marks: number[] = [];
-  #excusedUntil = -1;
+  #outage: Outage | undefined;
   readonly #timer: NodeJS.Timeout;
 
   private constructor(border: Machine, access: readonly string[], announced: readonly string[]) {
@@ -67,9 +68,13 @@ export class Recording {
     this.#marks.push(this.#now());
   }
 
-  /** What was sent until now may have been on its way to what has died. */
-  excuse(): void {
-    this.#excusedUntil = this.#now();
+  /** Runs `cause`, and allows up to `maxFailures` of the requests that are in flight while it runs to fail. */
+  async outage(maxFailures: number, cause: () => Promise<unknown>): Promise<void> {
+    // Failures carry the time of their load's clock.
+    const loadTimes = () => this.#loads.map((load) => load.report().seconds * 1_000);
+    const fromMs = Math.floor(Math.min(...loadTimes()));
+    await cause();
+    this.#outage = { fromMs, untilMs: Math.ceil(Math.max(...loadTimes())), maxFailures };
   }
 
   async stop(): Promise<Recorded> {
@@ -79,8 +84,7 @@ export class Recording {
     this.#watch.stdin?.end();
     // Both were at work all the time.
     const report = { ...together(reports)!, seconds: this.#now() / 1_000 };
-    const unexcused = report.failures.filter(({ sentMs }) => sentMs > this.#excusedUntil);
-    return { report, samples: this.#samples, marks: this.#marks, unexcused };
+    return { report, samples: this.#samples, marks: this.#marks, outage: this.#outage };
   }
 
   #now = (): number => Math.round(performance.now() - this.#began);

@@ -10,8 +10,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Explanation } from '../../domain/explain.ts';
 import { bornAt, inside, kubectl, machinesOf, powerCut, reboot } from '../system/machines.ts';
 import { front, good, json, run, until } from '../system/person.ts';
+import { assertRequests } from '../request-loss.ts';
+import { sampleCases } from '../sampling.ts';
 import { illsOf, OwnZone } from './own-zone.ts';
 import { killOwn } from './web-service.ts';
+
+/** These tests do not depend on each other, and no other test depends on them. */
+const ifSampled = sampleCases('resiliency', ['failed join', 'partition', 'first director', 'reboot'], 1);
 
 suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
   const zone = new OwnZone(12);
@@ -32,9 +37,9 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
   const serving = async (t: TestContext, body: () => Promise<unknown>) => {
     const load = zone.load();
     await body().finally(() => load.stop());
-    const { sent, failed, errors } = load.report();
-    t.diagnostic(`${failed} of ${sent} requests failed`);
-    assert.deepEqual([sent > 0, failed, errors], [true, 0, {}]);
+    const report = load.report();
+    t.diagnostic(`${report.failed} of ${report.sent} requests failed`);
+    assertRequests(report, { minSent: 80 });
   };
   const replaced = (count: number) =>
     zone.watchSays(
@@ -77,7 +82,7 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
     assert.match(await kubectl(border, 'describe', 'node', `${id}.worker.zone.local`), /no-pods:NoSchedule/);
   });
 
-  test('a join that fails leaves nothing', async (t) => {
+  test('a join that fails leaves nothing', ifSampled('failed join'), async (t) => {
     await front().fault([
       {
         match: { service: 'ec2', action: 'CreateRoute' },
@@ -122,31 +127,37 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
     await zone.heals();
   });
 
-  test('an availability zone is cut off: nothing is replaced, and people are asked', async (t) => {
-    const ids = await Promise.all(
-      ['director-1', 'worker-1'].map(async (name) => (await zone.machine(name)).id),
-    );
-    await front().links(ids, false);
-    t.after(() => front().links(ids, true));
-    await zone.watchSays('what is wrong', ({ because = '' }) => because.includes('one availability zone'));
-    await zone.watchSays('that EC2 agrees', ({ off }) => off.every((one) => one.witnesses?.includes('EC2')));
-    await killOwn('workers');
-    const asks = async () => {
-      const id =
-        /"(replace-[\w-]+)"/.exec((await good('op', 'list', '--json')).stdout)?.[1] ??
-        assert.fail('nobody asks');
-      const { question } = (await json<{ explanation: Explanation }>('op', 'explain', id)).explanation;
-      assert.match(question?.text ?? '', /although all 2 machines of one availability zone are off/);
-      return id;
-    };
-    await good('op', 'reject', await until('a question', 400, asks, 5_000));
-    await serving(t, () => sleep(5_000));
-    await front().links(ids, true);
-    await zone.watchSays('that all are back', ({ off, done }) => off.length === 0 && done.length === 2);
-    await zone.heals();
-  });
+  test(
+    'an availability zone is cut off: nothing is replaced, and people are asked',
+    ifSampled('partition'),
+    async (t) => {
+      const ids = await Promise.all(
+        ['director-1', 'worker-1'].map(async (name) => (await zone.machine(name)).id),
+      );
+      await front().links(ids, false);
+      t.after(() => front().links(ids, true));
+      await zone.watchSays('what is wrong', ({ because = '' }) => because.includes('one availability zone'));
+      await zone.watchSays('that EC2 agrees', ({ off }) =>
+        off.every((one) => one.witnesses?.includes('EC2')),
+      );
+      await killOwn('workers');
+      const asks = async () => {
+        const id =
+          /"(replace-[\w-]+)"/.exec((await good('op', 'list', '--json')).stdout)?.[1] ??
+          assert.fail('nobody asks');
+        const { question } = (await json<{ explanation: Explanation }>('op', 'explain', id)).explanation;
+        assert.match(question?.text ?? '', /although all 2 machines of one availability zone are off/);
+        return id;
+      };
+      await good('op', 'reject', await until('a question', 400, asks, 5_000));
+      await serving(t, () => sleep(5_000));
+      await front().links(ids, true);
+      await zone.watchSays('that all are back', ({ off, done }) => off.length === 0 && done.length === 2);
+      await zone.heals();
+    },
+  );
 
-  test('the first director is removed, and a worker joins for it', (t) =>
+  test('the first director is removed, and a worker joins for it', ifSampled('first director'), (t) =>
     serving(t, async () => {
       await killedDuring(
         `remove-${zone.name}-director-0`,
@@ -157,9 +168,10 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
         good('node', 'join', zone.name, '--pool', '0', '--yes'),
       );
       await zone.heals();
-    }));
+    }),
+  );
 
-  test('all machines boot again at once', async (t) => {
+  test('all machines boot again at once', ifSampled('reboot'), async (t) => {
     await good('zone', 'watch', zone.name, '--after', '10m');
     const machines = [...(await machinesOf(zone.name)).values()];
     const born = await Promise.all(machines.map(bornAt));

@@ -7,7 +7,7 @@ import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { Load } from '../../sandbox/load/load.ts';
-import { isGate, sampled } from '../operations/harness/kills.ts';
+import { isExhaustive, sampled } from '../sampling.ts';
 import { inside, type Machine } from '../system/machines.ts';
 import { good, json, run, until } from '../system/person.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
@@ -223,7 +223,7 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
   });
 
   const names = Object.keys(VARIANTS);
-  const chosen = isGate ? names : names.filter((name) => name === sampled('service roll', names));
+  const chosen = isExhaustive ? names : names.filter((name) => name === sampled('service roll', names));
   for (const name of chosen) test(name, VARIANTS[name]);
 
   test('no request failed, all the while', async (t) => {

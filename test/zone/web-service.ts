@@ -53,6 +53,17 @@ export async function untilBegan(step: string, id = ROLL): Promise<void> {
   }
 }
 
+/** When the latest roll ended. */
+export async function rollClosedAt(): Promise<Date> {
+  const client = await connectTemporal(loadContext('sandbox'));
+  try {
+    const { closeTime } = await client.workflow.getHandle(ROLL).describe();
+    return closeTime ?? assert.fail('the roll is still running');
+  } finally {
+    await client.connection.close();
+  }
+}
+
 /** Rolls and thinks better of it once a step has begun: everything is as it was. */
 export async function aborted(step: string, file: string): Promise<void> {
   const before = await instances();

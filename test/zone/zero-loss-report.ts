@@ -1,21 +1,19 @@
-/** `docs/zero-loss.md` and its picture: what clients and routers saw of each roll. */
+/** The report of the zero-loss test, as a table and a picture: what clients and routers saw of each roll. */
 import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { fitting, INK, QUIET, sheet, text } from '../../clients/pictures/svg.ts';
-import { root } from '../system/person.ts';
+import { artifactPath } from '../runner/artifacts.ts';
+import { seed } from '../sampling.ts';
 import { RATE, type Recorded } from './recording.ts';
 
 export interface Row extends Recorded {
   readonly name: string;
 }
 
-const PICTURE = 'pictures/zero-loss.svg';
+const PICTURE = 'zero-loss.svg';
 const HEAD = `# Requests during a roll
 
-A service of five instances is rolled on machines of the sandbox, under ${2 * RATE} requests a second through the border, half of
-them over connections that are kept. Nothing is asked twice. In the middle of each roll something else happens. What
-failed was on its way to a machine that lost its power, or was sent before a killed router was back; all else was
-answered. Written by \`npm run gate -- zone/zero-loss\`.
+A service of five instances was rolled under ${2 * RATE} requests a second, half of them over keep-alive connections.
+No request was retried. Seed: ${seed}.
 
 ![Announced instances and requests during each roll](${PICTURE})
 
@@ -39,8 +37,8 @@ export function writeReport(rows: readonly Row[]): void {
     const cells = [name, Math.round(seconds), sent, failed, latency.p50, latency.p99, latency.max];
     return `| ${cells.join(' | ')} |`;
   });
-  writeFileSync(join(root, 'docs/zero-loss.md'), `${HEAD}${table.join('\n')}\n`);
-  writeFileSync(join(root, 'docs', PICTURE), drawRows(rows));
+  writeFileSync(artifactPath('zero-loss.md'), `${HEAD}${table.join('\n')}\n`);
+  writeFileSync(artifactPath(PICTURE), drawRows(rows));
 }
 
 /** A strip for each roll, all with one scale of time. */

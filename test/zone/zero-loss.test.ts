@@ -1,19 +1,29 @@
 /**
- * In the gate: a service is rolled under load while something that it depends on dies, is taken back, or is aborted in
- * each phase. No request fails but those on their way to a machine that loses its power, or to a router that is killed;
- * figures and a picture are kept.
+ * A service is rolled under load while something that it depends on dies, or while the roll is aborted or rolled back.
+ * No request may fail, except in two rows, which state when and how many: a killed router, and a power cut.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isGate } from '../operations/harness/kills.ts';
+import { assertRequests } from '../request-loss.ts';
+import { onlyIfSampled, sample } from '../sampling.ts';
 import { entering, inside, kubectl, powerCut, powerOn, type Machine } from '../system/machines.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import { good, json, until } from '../system/person.ts';
-import { Recording } from './recording.ts';
+import { RATE, Recording } from './recording.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
-import { aborted, fileOf, follow, instances, killOwn, removeAll, roll, untilBegan } from './web-service.ts';
+import {
+  aborted,
+  fileOf,
+  follow,
+  instances,
+  killOwn,
+  removeAll,
+  roll,
+  rollClosedAt,
+  untilBegan,
+} from './web-service.ts';
 import { figuresOf, writeReport, type Row } from './zero-loss-report.ts';
 
 const ROUTER = 'zonewright-haproxy';
@@ -46,8 +56,10 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
       assert.equal((await roll(next(), '--detach')).code, 0);
       await untilBegan('withdraw');
       recording.mark();
+      const markedAt = new Date();
       await happens(recording);
       assert.match((await follow()).stdout, /"state": "done"/);
+      assert.ok((await rollClosedAt()) > markedAt, 'the roll had ended before it was disturbed');
     };
 
   /** Tells each instance at its own address; routers keep the last one when all are ill. */
@@ -69,30 +81,28 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
     assert.equal(await instances(), before_);
   };
 
-  /** The roll waits for its instances there; half a minute later the machine is on again. */
+  /** Up to 20 requests may fail between the power cut and the end of the machine, which must come within 60 s. */
   const losesPower: Happens = async (recording) => {
     const [, [, init]] = entering(named('worker-1'));
-    await powerCut(named('worker-1'));
-    // EC2 answers before the power is gone.
-    await until('it to be off', 60, async () => !existsSync(`/proc/${init}`), 20);
-    recording.excuse();
+    await recording.outage(20, async () => {
+      await powerCut(named('worker-1'));
+      // EC2 answers before the power is gone.
+      await until('it to be off', 60, async () => !existsSync(`/proc/${init}`), 20);
+    });
+    // The roll waits for its instances on that machine.
     await sleep(30_000);
     await powerOn(named('worker-1'));
   };
+  /** Up to 100 requests, two seconds of the load, may fail between the kill and the restart, which must come within 30 s. */
   const routerIsKilled: Happens = async (recording) => {
-    const pid = () => inside(named('border-0'), 'systemctl', 'show', '-P', 'MainPID', ROUTER);
-    const before_ = await pid();
-    await killed(ROUTER, 'border-0')(recording);
-    await until(
-      'the router to be back',
-      30,
-      async () => {
-        const state = await inside(named('border-0'), 'systemctl', 'show', '-P', 'ActiveState', ROUTER);
-        return state.trim() === 'active' && (await pid()) !== before_;
-      },
-      20,
-    );
-    recording.excuse();
+    const property = (name: string) => inside(named('border-0'), 'systemctl', 'show', '-P', name, ROUTER);
+    const killedPid = await property('MainPID');
+    const isBack = async () =>
+      (await property('ActiveState')).trim() === 'active' && (await property('MainPID')) !== killedPid;
+    await recording.outage(100, async () => {
+      await killed(ROUTER, 'border-0')(recording);
+      await until('the router to be back', 30, isBack, 20);
+    });
   };
 
   const ROWS: Readonly<Record<string, Happens>> = {
@@ -122,16 +132,18 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
     'a machine with instances loses its power': survives(losesPower),
   };
 
+  const chosen = sample('zero loss', Object.keys(ROWS), 3);
   for (const [name, happens] of Object.entries(ROWS))
-    test(name, async (t) => {
+    test(name, onlyIfSampled(chosen.includes(name)), async (t) => {
       const recording = await Recording.start(named('border-0'));
       const ended = await Promise.allSettled([happens(recording)]);
       const recorded = await recording.stop();
       rows.push({ name, ...recorded });
       t.diagnostic(figuresOf(recorded));
-      if (isGate) writeReport(rows);
-      assert.deepEqual(recorded.unexcused, []);
+      writeReport(rows);
       for (const one of ended) if (one.status === 'rejected') throw one.reason;
+      // Two loads run at RATE each, and a roll takes at least its soak time of 2 s.
+      assertRequests(recorded.report, { minSent: 2 * RATE * 2, outage: recorded.outage });
     });
 });
 

@@ -9,7 +9,7 @@ availabilityZones: [us-east-1a, us-east-1b, us-east-1c]
 image:
   recipe: ../../examples/images/zone
 kubernetes:
-  version: 1.36.3
+  version: 1.34.3
   podCidr: 10.65.0.0/16
   serviceCidr: 10.97.0.0/16
 network:

@@ -1,4 +1,4 @@
-/** All operations one after the other, run once undisturbed; then disturbed, which must come to the same. */
+/** CreateZone, BakeAmi and DestroyZone, run once undisturbed; disturbed runs must end in the same state. */
 import assert from 'node:assert/strict';
 import { kills } from './killed-runs.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './laboratory.ts';

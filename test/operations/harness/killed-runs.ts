@@ -1,6 +1,7 @@
 /** Runs in which all workers are killed at chosen moments, and what is said of them. */
 import type { Client } from '@temporalio/client';
-import { drawPoints, killAt, seed, type Killed } from './kills.ts';
+import { drawPoints, seed } from '../../sampling.ts';
+import { killAt, type Killed } from './kills.ts';
 import type { Ended, Phase } from './run.ts';
 import type { Mode } from './scenario.ts';
 

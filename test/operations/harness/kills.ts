@@ -1,30 +1,7 @@
 /** Kills the workers after chosen events of an operation's history. */
 import type { Client, WorkflowHandle } from '@temporalio/client';
-import { createHash } from 'node:crypto';
 import type { Disturb } from './run.ts';
 import type { Workers } from './workers.ts';
-
-/** Of this test run; printed by it, and taken from `--seed` to repeat it. */
-export const seed = process.env['ZONEWRIGHT_SEED'] ?? String(Date.now() % 100_000);
-
-/** True in `npm run gate`, where nothing is sampled. */
-export const isGate = process.env['ZONEWRIGHT_GATE'] === '1';
-
-/** A number from 0 up to 1, the same for the same seed and words. */
-function drawn(...words: readonly unknown[]): number {
-  const digest = createHash('sha256').update(JSON.stringify([seed, ...words]));
-  return digest.digest().readUInt32BE() / 2 ** 32;
-}
-
-/** Numbers from `first` to `last`, one out of each of `count` equal stretches. */
-export function drawPoints(name: string, count: number, first: number, last: number): number[] {
-  const stretch = (last - first + 1) / count;
-  return Array.from({ length: count }, (_, n) => Math.floor(first + (n + drawn(name, n)) * stretch));
-}
-
-/** One of these, drawn for a name. */
-export const sampled = <T>(name: string, choices: readonly T[]): T | undefined =>
-  choices[Math.floor(drawn('sampled', name) * choices.length)];
 
 /** Where each operation was when the workers were killed. */
 export type Killed = readonly { readonly workflowId: string; readonly event: number }[];

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { withAws } from '../../../connections/aws.ts';
 import { findVerified } from '../../../clients/images/catalog.ts';
 import { requestBake, sendRecipe, type BakeRequest } from '../../../clients/images/request-bake.ts';
-import { bundleAgents } from '../../../clients/recipes/bundle-agents.ts';
+import { toolResolver } from '../../../clients/cli/tools.ts';
 import { bakeId } from '../../../domain/image/bake.ts';
-import { obtain, type ToolName } from '../../../toolchain/index.ts';
+import { SANDBOX_KUBERNETES } from '../../../toolchain/index.ts';
 import type { Laboratory } from './laboratory.ts';
 import { runPhase, type Start } from './run.ts';
 
@@ -54,10 +54,14 @@ export async function zoneImage(lab: Laboratory): Promise<string> {
   return baked.id;
 }
 
+const ignore = (): void => undefined;
+
 async function requestOf({ context }: Laboratory, folder: string): Promise<BakeRequest> {
   const request = await requestBake(context, {
     folder,
-    resolveTool: async (name) => (name === 'zonewright-agents' ? bundleAgents() : obtain(name as ToolName)),
+    kubernetes: SANDBOX_KUBERNETES,
+    // The same tools as the command line takes, so that both find the same baked image.
+    resolveTool: toolResolver({ json: false, result: ignore, line: ignore, progress: ignore }),
     defaultSource: context.sourceImage ?? '',
   });
   await sendRecipe(context, request);

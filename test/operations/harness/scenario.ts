@@ -1,4 +1,4 @@
-/** Runs all operations, phase after phase, in one way of being disturbed, and compares with a run that was not. */
+/** Runs the operations of a scenario, phase after phase, in one way of being disturbed, and compares with a run that was not. */
 import type { FaultInput } from '../../../sandbox/aws/faults.ts';
 import { differences, SURPLUS, withoutDrawn } from './end-state.ts';
 import type { Laboratory } from './laboratory.ts';

@@ -1,4 +1,4 @@
-/** What the harness disturbs: every operation, and how to start it. */
+/** How the harness starts CreateZone, BakeAmi and DestroyZone. */
 import { ListHostedZonesByNameCommand } from '@aws-sdk/client-route-53';
 import { join } from 'node:path';
 import { withAws } from '../../../connections/aws.ts';

@@ -1,4 +1,4 @@
-/** The ways in which operations on a zone that is there are disturbed: each row is run in them by a file of its own. */
+/** The ways in which operations on a zone that is there are disturbed by `test/zone/disturbed.test.ts`. */
 import assert from 'node:assert/strict';
 import { changeRetentionOf } from '../../../clients/etcd/backups.ts';
 import { withRules } from '../../../domain/etcd/retention-record.ts';
@@ -7,7 +7,7 @@ import { sharedZone, ZONE } from '../../zone/shared-zone.ts';
 import { runAborted } from './abort.ts';
 import { faultsOf } from './call-faults.ts';
 import { kills } from './killed-runs.ts';
-import { drawPoints } from './kills.ts';
+import { drawPoints } from '../../sampling.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './laboratory.ts';
 import type { Phase } from './run.ts';
 import { problems, runScenario, type Mode } from './scenario.ts';

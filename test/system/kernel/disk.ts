@@ -9,7 +9,7 @@ import { bakeResultKey } from '../../../domain/archive.ts';
 import { bakeResultSchema } from '../../../domain/bake-result.ts';
 import { bakeUserData } from '../../../machine/bake-user-data.ts';
 import { run } from '../../../sandbox/network/commands.ts';
-import { obtain, type ToolName } from '../../../toolchain/index.ts';
+import { obtain, SANDBOX_KUBERNETES, type ToolName } from '../../../toolchain/index.ts';
 import { BUCKET, REGION } from '../../machine/stand-ins.ts';
 import type { Surroundings } from './surroundings.ts';
 
@@ -96,7 +96,7 @@ async function bake(root: string, { store }: Surroundings): Promise<void> {
   writeFileSync(join(profile, 'container-runtime'), 'debian\n');
   const resolveTool = async (name: string) =>
     name === 'zonewright-agents' ? bundleAgents() : obtain(name as ToolName, { pinned: true });
-  const packed = await packRecipe(RECIPE, { resolveTool });
+  const packed = await packRecipe(RECIPE, { resolveTool, kubernetes: SANDBOX_KUBERNETES });
   await uploadRecipe(store.client, BUCKET, packed);
   const [bakeId, attempt] = ['a'.repeat(64), 'kernel'];
   const userData = bakeUserData({ ...packed, bakeId, attempt, region: REGION, bucket: BUCKET });

@@ -1,0 +1,54 @@
+/** What a test run leaves behind for people and CI to read. Git ignores the folder. */
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { FileResult } from './run-file.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
+
+/** The path of a file in `test-results/`. Creates the folder. */
+export function artifactPath(name: string, root = ROOT): string {
+  const folder = join(root, 'test-results');
+  mkdirSync(folder, { recursive: true });
+  return join(folder, name);
+}
+
+export interface Checkout {
+  /** Null outside a git repository. */
+  readonly commit: string | null;
+  readonly hasUncommittedChanges: boolean;
+}
+
+export function readCheckout(root: string): Checkout {
+  const git = (...args: string[]) =>
+    execFileSync('git', args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }).trim();
+  try {
+    return { commit: git('rev-parse', 'HEAD'), hasUncommittedChanges: git('status', '--porcelain') !== '' };
+  } catch {
+    return { commit: null, hasUncommittedChanges: false };
+  }
+}
+
+export interface RunRecord extends Checkout {
+  readonly suite: string;
+  readonly seed: string;
+  /** The parts of file names that the run was limited to. */
+  readonly filters: readonly string[];
+  readonly startedAt: string;
+  /** Null while the run is going on, and after it was interrupted. */
+  readonly finishedAt: string | null;
+}
+
+export function writeResults(path: string, run: RunRecord, results: ReadonlyMap<string, FileResult>): void {
+  const files = [...results].map(([file, { passed, failed, skipped, ms, failures, skips }]) => ({
+    file,
+    result: failed > 0 ? 'failed' : passed > 0 ? 'passed' : 'skipped',
+    seconds: Math.round(ms / 100) / 10,
+    passed,
+    failed,
+    skipped,
+    failures: failures.map(({ name }) => name),
+    skips,
+  }));
+  writeFileSync(path, `${JSON.stringify({ ...run, files }, undefined, 2)}\n`);
+}

@@ -1,0 +1,39 @@
+/** Steady requests to the Kubernetes API, for tests that take a director away. */
+import type { Failure } from '../../sandbox/load/load.ts';
+import type { Requests } from '../request-loss.ts';
+import { kubectl, type Machine } from '../system/machines.ts';
+
+export interface ApiRequests extends Requests {
+  readonly slowestMs: number;
+}
+
+/** Sends one request after the other from a border, until the returned function is called. */
+export function startApiRequests(border: Machine): () => Promise<ApiRequests> {
+  const began = Date.now();
+  let isStopped = false;
+  const send = async (): Promise<ApiRequests> => {
+    const failures: Failure[] = [];
+    let sent = 0;
+    let slowestMs = 0;
+    while (!isStopped) {
+      const sentMs = Date.now() - began;
+      await kubectl(border, '--request-timeout=8s', 'get', '--raw', '/api/v1/namespaces/default').catch(
+        (error: unknown) => failures.push({ error: String(error), sentMs, atMs: Date.now() - began }),
+      );
+      sent += 1;
+      slowestMs = Math.max(slowestMs, Date.now() - began - sentMs);
+    }
+    return { sent, failed: failures.length, failures, slowestMs };
+  };
+  const requests = send();
+  return () => {
+    isStopped = true;
+    return requests;
+  };
+}
+
+/**
+ * What a director's power cut at the start of the requests may cost: one request in the first 10 s. Either the API proxy
+ * cuts the request that it had sent to that director, or etcd fails it because it elects another leader.
+ */
+export const DIRECTOR_OUTAGE = { fromMs: 0, untilMs: 10_000, maxFailures: 1 } as const;
