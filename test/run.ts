@@ -1,98 +1,132 @@
 /**
- * `npm test`: unit tests side by side, then the tests on machines one after the other, all of them in one
- * sandbox. Of long files it draws some by its seed, as many as there is time left for. Arguments are parts of file
- * names, which then run whatever the seed; `--gate` runs everything that `npm test` only samples.
+ * The runner behind `npm test` and `npm run gate`. docs/testing.md describes its options.
  *
- * Tests read `ZONEWRIGHT_SEED` (what to sample), `ZONEWRIGHT_GATE=1` (do not sample) and
- * `ZONEWRIGHT_SANDBOX_HOME` (the sandbox that they share; it is taken down here, after the last file).
+ * Tests read `ZONEWRIGHT_SEED` (what to sample), `ZONEWRIGHT_EXHAUSTIVE=1` (do not sample) and
+ * `ZONEWRIGHT_SANDBOX_HOME` (the sandbox that they share).
  */
-import { parseArgs } from 'node:util';
 import { availableParallelism } from 'node:os';
-import { dirname } from 'node:path';
-import { findTests } from './runner/files.ts';
-import type { TestFile } from './runner/files.ts';
-import { noteGate } from './runner/gate-record.ts';
-import { byLot, draw, longFiles, roomFor } from './runner/long.ts';
-import { add, lastLine, NOTHING } from './runner/report.ts';
-import type { Totals } from './runner/report.ts';
-import type { FileResult } from './runner/run-file.ts';
+import { dirname, relative } from 'node:path';
+import { parseArgs } from 'node:util';
+import { resetAwsEnvironment } from './aws-environment.ts';
+import { artifactPath, readCheckout, writeResults, type RunRecord } from './runner/artifacts.ts';
+import { findTests, selectTests, STAGES, type Suite, type TestFile } from './runner/files.ts';
+import { add, lastLine, NOTHING, planLines, stepLine, summaryLines } from './runner/report.ts';
+import { obtainTools, skippedWithoutRoot } from './runner/requirements.ts';
+import { skippedFile, type FileResult } from './runner/run-file.ts';
 import { runFiles } from './runner/run-files.ts';
-import { toolchainStep } from './runner/step.ts';
 import { withSharedSandbox } from './runner/shared-sandbox.ts';
-import { LAST_ONE, slowFiles } from './runner/slow.ts';
 
 const MINUTE = 60_000;
-/** Unit tests at the same time: one more than there are processors, since many of them wait for intervals. */
-const SIDE_BY_SIDE = availableParallelism() + 1;
-const FAILURE: Totals = { passed: 0, failed: 1, skipped: 0 };
+/** One more than there are processors, because many unit tests wait for timers. */
+const PARALLEL_UNIT_TESTS = availableParallelism() + 1;
+const FAILURE = { passed: 0, failed: 1, skipped: 0 };
 const root = dirname(import.meta.dirname);
 const print = (text: string): void => console.log(text);
-const UNIT = { root, concurrency: SIDE_BY_SIDE, limitMs: 10 * MINUTE, print };
 
 async function main(): Promise<number> {
-  const { values, positionals } = parseArgs({
+  const { values, positionals: filters } = parseArgs({
     options: {
       gate: { type: 'boolean', default: false },
+      exhaustive: { type: 'boolean', default: false },
       all: { type: 'boolean', default: false },
+      plan: { type: 'boolean', default: false },
       seed: { type: 'string' },
     },
     allowPositionals: true,
   });
+  const suite: Suite = values.exhaustive ? 'exhaustive' : values.gate ? 'gate' : values.all ? 'all' : 'test';
+  const files = selectTests(findTests(root), suite, filters);
+  if (files.length === 0) {
+    print(`No test matches ${JSON.stringify(filters)}\n${lastLine(NOTHING)}`);
+    return 1;
+  }
+  if (values.plan) {
+    print(planLines(files, PARALLEL_UNIT_TESTS).join('\n'));
+    if (suite === 'exhaustive')
+      print('The estimates are for sampled runs. An exhaustive run takes several times as long.');
+    return 0;
+  }
+
   const seed = values.seed ?? process.env['ZONEWRIGHT_SEED'] ?? String(Math.floor(Math.random() * 2 ** 31));
   process.env['ZONEWRIGHT_SEED'] = seed;
-  if (values.gate) process.env['ZONEWRIGHT_GATE'] = '1';
-  print(`seed ${seed}${values.gate ? ', gate: nothing is sampled' : ''}`);
+  if (suite === 'exhaustive') process.env['ZONEWRIGHT_EXHAUSTIVE'] = '1';
+  resetAwsEnvironment();
+  print(`seed ${seed}${suite === 'exhaustive' ? ', exhaustive: nothing is sampled' : ''}`);
 
-  const found = findTests(root, positionals);
-  // Long ones wait until it is known how much time there is, unless they were asked for by name.
-  const isUnit = (file: TestFile): boolean =>
-    file.kind === 'unit' && (!isLong(file) || (positionals.length > 0 && !values.gate));
-  // Files that are asked for by name run, however long they are.
-  const all = values.gate || positionals.length > 0;
-  const slow = all || values.all ? [] : found.filter(({ path }) => slowFiles.includes(path));
-  const unit = found.filter((file) => isUnit(file) && !slow.includes(file));
-  const began = Date.now();
-  const spent = (): number => (Date.now() - began) / MINUTE;
-  let totals: Totals = NOTHING;
-  if (found.length > 0 && !(await toolchainStep(root, print))) totals = add(totals, FAILURE);
-  const obtaining = spent();
-  totals = add(totals, await runFiles(unit, UNIT));
-  const inTurn = found.filter((file) => !isUnit(file));
-  const room = () => (all ? Infinity : roomFor(spent(), obtaining, process.env['CI'] !== undefined));
-  if (inTurn.length > 0) totals = add(totals, await runInTurn(inTurn, { seed, gate: values.gate, room }));
-  const isLate = () => room() < LAST_ONE;
-  totals = add(totals, await runFiles(byLot(slow, seed), { ...UNIT, isLate }));
-  if (totals.skipped > 0) print(`${totals.skipped} skipped`);
-  if (totals.passed + totals.failed === 0) print(`No test matches ${JSON.stringify(positionals)}`);
+  const isGate = suite === 'gate' || suite === 'exhaustive';
+  const resultsFile = artifactPath(isGate ? 'gate.json' : 'test.json');
+  const startedAt = new Date().toISOString();
+  const run: RunRecord = { suite, seed, filters, ...readCheckout(root), startedAt, finishedAt: null };
+  const results = new Map<string, FileResult>();
+  const onResult = (path: string, result: FileResult): void => {
+    results.set(path, result);
+    writeResults(resultsFile, run, results);
+  };
+  writeResults(resultsFile, run, results);
+
+  const isRoot = process.getuid?.() === 0;
+  if (!isRoot)
+    for (const [path, reason] of await skippedWithoutRoot(root, files)) onResult(path, skippedFile(reason));
+  const runnable = files.filter(({ path }) => !results.has(path));
+  if (!(await toolchainStep(runnable, isRoot))) {
+    print(lastLine(FAILURE));
+    return 1;
+  }
+  await runStages(runnable, suite, onResult);
+
+  writeResults(resultsFile, { ...run, finishedAt: new Date().toISOString() }, results);
+  let totals = [...results.values()].reduce(add, NOTHING);
+  print(summaryLines(results).join('\n'));
+  if (isGate && filters.length === 0 && readCheckout(root).commit !== run.commit) {
+    print(`FAIL the gate must run on one commit, but the checkout has moved from ${run.commit}`);
+    totals = add(totals, FAILURE);
+  }
+  const minutes = ((Date.now() - Date.parse(startedAt)) / MINUTE).toFixed(1);
+  print(`seed ${seed}, ${minutes} minutes, results in ${relative(root, resultsFile)}`);
   print(lastLine(totals));
   return totals.failed > 0 || totals.passed === 0 ? 1 : 0;
 }
 
-const isLong = ({ path }: TestFile): boolean => longFiles.includes(path);
-
-interface Sample {
-  readonly seed: string;
-  readonly gate: boolean;
-  /** Minutes that are left for long files. */
-  readonly room: () => number;
+async function toolchainStep(files: readonly TestFile[], isRoot: boolean): Promise<boolean> {
+  const began = performance.now();
+  try {
+    await obtainTools(root, files, { isRoot, print });
+  } catch (error) {
+    print(stepLine(false, 'toolchain', performance.now() - began));
+    print(error instanceof Error ? error.message : String(error));
+    return false;
+  }
+  print(stepLine(true, 'toolchain', performance.now() - began));
+  return true;
 }
 
-/** Those that always run first: by then it is known how much time the others may take. */
-function runInTurn(files: readonly TestFile[], { seed, gate, room }: Sample): Promise<Totals> {
-  const options = {
-    ...{ root, concurrency: 1, print, limitMs: (gate ? 240 : 40) * MINUTE },
-    onTest: gate ? print : undefined,
-    onResult: (path: string, result: FileResult) => (gate ? noteGate(root, path, result, seed) : undefined),
-  };
-  return withSharedSandbox(root, print, async () => {
-    const short = await runFiles(
-      files.filter((file) => !isLong(file)),
-      options,
-    );
-    // The rest is for slow files, which test more in the same time.
-    const { drawn, left } = draw(files.filter(isLong), seed, room() / 3);
-    if (left.length > 0) print(`left to other seeds and to the gate: ${left.join(', ')}`);
-    return add(short, await runFiles(drawn, options));
+async function runStages(
+  files: readonly TestFile[],
+  suite: Suite,
+  onResult: (path: string, result: FileResult) => void,
+): Promise<void> {
+  const inStage = (stage: string) => files.filter((file) => file.stage === stage);
+  const isExhaustive = suite === 'exhaustive';
+  const common = { root, print, onResult };
+  await runFiles(inStage('unit'), {
+    ...common,
+    concurrency: PARALLEL_UNIT_TESTS,
+    limitMs: (isExhaustive ? 60 : 10) * MINUTE,
+  });
+  await withSharedSandbox(root, print, async (takeDown) => {
+    for (const stage of STAGES.filter((one) => one !== 'unit')) {
+      for (const file of inStage(stage)) {
+        const { failed } = await runFiles([file], {
+          ...common,
+          concurrency: 1,
+          limitMs: (isExhaustive ? 480 : 40) * MINUTE,
+          onTest: file.gateMinutes === undefined ? undefined : print,
+        });
+        // A failed file may leave a broken zone behind, which would fail the following files too.
+        if (failed > 0 || stage === 'alone') await takeDown();
+      }
+      await takeDown();
+    }
   });
 }
 

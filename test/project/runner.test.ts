@@ -3,15 +3,19 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { findTests } from '../runner/files.ts';
-import { pageOf } from '../runner/gate-record.ts';
-import { draw, longFiles, roomFor } from '../runner/long.ts';
-import { failureLines, fileLine, lastLine, middleCut } from '../runner/report.ts';
-import { runFile } from '../runner/run-file.ts';
+import { artifactPath, writeResults } from '../runner/artifacts.ts';
+import { findTests, selectTests, type Suite } from '../runner/files.ts';
+import { GATE_FILES } from '../runner/gate-files.ts';
+import { failureLines, fileLine, lastLine, middleCut, planLines, summaryLines } from '../runner/report.ts';
+import { skippedWithoutRoot, toolsOf } from '../runner/requirements.ts';
+import { runFile, skippedFile } from '../runner/run-file.ts';
 import type { FileResult } from '../runner/run-file.ts';
 import { runFiles } from '../runner/run-files.ts';
 import { runStep } from '../runner/step.ts';
-import { slowFiles } from '../runner/slow.ts';
+
+const checkout = join(import.meta.dirname, '../..');
+const filesOf = (suite: Suite, ...filters: string[]) => selectTests(findTests(checkout), suite, filters);
+const pathsOf = (suite: Suite, ...filters: string[]) => filesOf(suite, ...filters).map(({ path }) => path);
 
 let root: string;
 before(() => {
@@ -122,68 +126,138 @@ test('what a stopped file had started is ended with it', async () => {
   assert.ok(await ended());
 });
 
-test('those on machines are told apart by folder; what the sandbox does without machines are unit tests', () => {
-  for (const path of ['system/b', 'operations/c', 'sandbox/a/d', 'sandbox/aws-e', 'domain/z'])
+test('a new file runs in npm test, in the stage of its folder', () => {
+  for (const path of [
+    'system/b',
+    'operations/c',
+    'sandbox/a/d',
+    'sandbox/aws-e',
+    'domain/z',
+    'zone/new',
+    'zone/logs',
+  ])
     write(`test/${path}.test.ts`, '');
   write('test/domain/not-a-test.ts', '');
   assert.deepEqual(
-    findTests(root).map(({ path, kind }) => `${kind} ${path}`),
+    selectTests(findTests(root), 'test').map(({ path, stage }) => `${stage}: ${path}`),
     [
-      'unit test/domain/z.test.ts',
-      'unit test/sandbox/aws-e.test.ts',
-      'real test/sandbox/a/d.test.ts',
-      'real test/operations/c.test.ts',
-      'real test/system/b.test.ts',
+      'unit: test/domain/z.test.ts',
+      'unit: test/sandbox/aws-e.test.ts',
+      'sandbox: test/sandbox/a/d.test.ts',
+      'sandbox: test/operations/c.test.ts',
+      'sandbox: test/system/b.test.ts',
+      'shared zone: test/zone/new.test.ts',
     ],
   );
-  assert.deepEqual(findTests(root, ['domain', 'c.test']).length, 2);
-  assert.deepEqual(findTests(root, ['nothing-like-it']), []);
 });
 
-test('of long files some are drawn by the seed, the same for the same seed, and each by some seed', () => {
-  const names = ['a', 'b', 'c', 'd'].map((name) => `test/system/${name}.test.ts`);
-  const files = [...names, 'test/system/short.test.ts'].map((path) => ({ path, kind: 'real' as const }));
-  const long = Object.fromEntries(names.map((path) => [path, 3]));
-  const paths = (seed: string) => draw(files, seed, 7, long).drawn.map(({ path }) => path);
-  const seeds = Array.from({ length: 40 }, (_, n) => String(n));
-  for (const seed of seeds) {
-    assert.deepEqual(paths(seed), paths(seed));
-    assert.equal(paths(seed).length, 3);
-    assert.equal(paths(seed).at(-1), 'test/system/short.test.ts');
-    assert.equal(draw(files, seed, 7, long).left.length, 2);
-    assert.equal(draw(files, seed, -3, long).left.length, 4);
-    assert.deepEqual(draw(files, seed, Infinity, long).left, []);
-  }
-  assert.deepEqual(new Set(seeds.flatMap(paths)).size, 5);
-  const onlyInGate = { ...long, [names[0] ?? '']: Infinity };
-  for (const seed of seeds) assert.ok(draw(files, seed, 50, onlyInGate).left.includes(names[0] ?? ''));
-  assert.deepEqual(draw(files, '1', Infinity, onlyInGate).left, []);
+test('npm test and the gate together run every file once, and every file listed for the gate exists', () => {
+  assert.deepEqual([...pathsOf('test'), ...pathsOf('gate')].toSorted(), pathsOf('exhaustive').toSorted());
+  assert.deepEqual(pathsOf('gate'), Object.values(GATE_FILES).flatMap(Object.keys));
 });
 
-test('long files get what is left of 20 minutes, in CI those of checks, too, and up to 50 where tools are built', () => {
-  assert.equal(roomFor(15, 0, false), 4);
-  assert.equal(roomFor(15, 0, true), 8);
-  assert.equal(roomFor(37, 22, true), 8);
-  assert.equal(roomFor(52, 37, true), -2);
-});
-
-test('the page of the gate has the last run of each file, and those that never ran', () => {
-  const row = (seed: string) =>
-    ['test/zone/a.test.ts', '2026-01-02', 'abc', seed, '3 passed', '2.0'] as const;
-  const page = pageOf([row('1'), row('2')]);
-  assert.match(page, /\| test\/zone\/a\.test\.ts \| 2026-01-02 \| abc \| 2 \| 3 passed \| 2\.0 \|/);
-  assert.doesNotMatch(page, /abc \| 1 \|/);
-  for (const path of longFiles) assert.match(page, new RegExp(`${path} \\| never`));
-});
-
-test('every long file is there', () => {
-  const { left } = draw(findTests(join(import.meta.dirname, '../..')), 'any', 7);
-  const all = findTests(join(import.meta.dirname, '../..')).map(({ path }) => path);
+test('npm test runs the demo, replay, and the decisions of all six workflows', () => {
+  const decisions =
+    'bake-ami create-zone rolling-service-update etcd-backup-restore node-join node-remove'.split(' ');
+  const names = ['system/demo', 'replay/replay', ...decisions.map((name) => `decisions/${name}`)];
+  const paths = pathsOf('test');
   assert.deepEqual(
-    longFiles.filter((path) => !all.includes(path)),
+    names.filter((name) => !paths.includes(`test/${name}.test.ts`)),
     [],
   );
-  assert.ok(left.length > 0 && left.every((path) => longFiles.includes(path)));
+});
+
+test('--all adds the unit tests of the gate, and a file that is named runs in any suite', () => {
+  assert.deepEqual(
+    pathsOf('all').toSorted(),
+    [...pathsOf('test'), ...Object.keys(GATE_FILES.unit)].toSorted(),
+  );
+  assert.deepEqual(pathsOf('test', 'zone/zero-loss'), ['test/zone/zero-loss.test.ts']);
+  assert.deepEqual(pathsOf('gate', 'project/runner'), ['test/project/runner.test.ts']);
+  assert.deepEqual(pathsOf('test', 'nothing-like-it'), []);
+});
+
+test('a file needs the tools of its fixtures, and npm test none that only the gate uses', () => {
+  const tools = (suite: Suite, ...filters: string[]) =>
+    new Set<string>(filesOf(suite, ...filters).flatMap((file) => toolsOf(checkout, file)));
+  assert.deepEqual([...tools('test', 'domain/plan.test')], []);
+  assert.deepEqual([...tools('test', 'sandbox/aws-s3')].toSorted(), ['moto', 'versitygw']);
+  const [inTest, inGate] = [tools('test'), tools('gate')];
+  for (const name of ['add-ons', 'helm', 'oauth2-proxy', 'official-containerd', 'victoria-logs', 'zlint'])
+    assert.deepEqual([name, inTest.has(name), inGate.has(name)], [name, false, true]);
+});
+
+test('without root, the files that need it are skipped and the others run', async () => {
+  const files = filesOf('test', 'domain/plan.test', 'sandbox/load', 'agents/alerts', 'zone/logs');
+  assert.deepEqual(Object.fromEntries(await skippedWithoutRoot(checkout, files)), {
+    'test/agents/alerts.test.ts': 'needs root',
+    'test/zone/logs.test.ts': 'needs root',
+  });
+});
+
+test('the summary lists the slowest file first, and every skipped test or suite with its reason', async () => {
+  const suite = await run(
+    'skipped-suite',
+    "describe('suite', { skip: 'needs root' }, () => { test('a', () => {}); });",
+  );
+  assert.equal(counts(suite), '0 0 1');
+  const late = await run(
+    'skipped-test',
+    "describe('suite', () => { test('b', (t) => t.skip('no browser')); });",
+  );
+  const results = new Map([
+    ['one', { ...suite, ms: 1_000 }],
+    ['two', { ...late, ms: 2_500 }],
+    ['three', skippedFile('needs root')],
+  ]);
+  assert.deepEqual(summaryLines(results).filter(Boolean), [
+    'Slowest files:',
+    '     2.5 s  two',
+    '     1.0 s  one',
+    '3 skipped:',
+    '  needs root',
+    '    one: suite',
+    '    three: all tests',
+    '  no browser',
+    '    two: suite > b',
+  ]);
+});
+
+test('the plan adds up the estimates, those of unit tests as they run in parallel', () => {
+  const unit = ['a', 'b', 'c', 'd'].map((path) => ({ path, stage: 'unit' as const, gateMinutes: 1 }));
+  const lines = planLines([...unit, { path: 'e', stage: 'own zone', gateMinutes: 5 }], 2);
+  assert.equal(lines[0], 'unit: 4 files, 2 at a time, about 2 minutes');
+  assert.match(lines.at(-1) ?? '', /^5 files; an estimated 7 minutes/);
+});
+
+test('the results file has the commit, the seed, and the result and time of each file', async () => {
+  const result = await run('recorded', "test('a', () => {}); test('b', () => assert.fail());");
+  const path = artifactPath('gate.json', root);
+  const record = {
+    suite: 'gate',
+    seed: '7',
+    filters: [],
+    commit: 'abc',
+    hasUncommittedChanges: false,
+    startedAt: '2026-01-02T00:00:00.000Z',
+    finishedAt: null,
+  };
+  writeResults(path, record, new Map([['one', { ...result, ms: 1_234 }]]));
+  assert.deepEqual(JSON.parse(readFileSync(path, 'utf8')), {
+    ...record,
+    files: [
+      {
+        file: 'one',
+        result: 'failed',
+        seconds: 1.2,
+        passed: 1,
+        failed: 1,
+        skipped: 0,
+        failures: ['b'],
+        skips: [],
+      },
+    ],
+  });
 });
 
 test('totals of many files add up, and failures are printed where they happen', async () => {
@@ -193,7 +267,7 @@ test('totals of many files add up, and failures are printed where they happen', 
   write('test/sum/two.test.ts', "test('a', () => { throw new Error('broken here'); });");
   const printed: string[] = [];
   const print = (text: string): void => void printed.push(text);
-  const totals = await runFiles(findTests(root, ['test/sum/']), {
+  const totals = await runFiles(selectTests(findTests(root), 'test', ['test/sum/']), {
     root,
     concurrency: 2,
     limitMs: 20_000,
@@ -224,21 +298,4 @@ test('long output is cut in the middle', () => {
   assert.equal(cut[0], 'line 0');
   assert.equal(cut[5], '... 40 lines left out ...');
   assert.equal(cut.at(-1), 'line 49');
-});
-
-test('once time is up no other file is begun, and those that are left are named', async () => {
-  const files = ['a', 'b'].map((name) => ({ path: `late/${name}.test.ts`, kind: 'unit' as const }));
-  for (const { path } of files) write(path, "test('it', () => assert.ok(true));");
-  const lines: string[] = [];
-  const options = { root, concurrency: 1, limitMs: 60_000, print: (line: string) => void lines.push(line) };
-  const marker = process.env['NODE_TEST_CONTEXT'];
-  delete process.env['NODE_TEST_CONTEXT'];
-  const { passed } = await runFiles(files, { ...options, isLate: () => lines.length > 0 });
-  if (marker !== undefined) process.env['NODE_TEST_CONTEXT'] = marker;
-  assert.equal(passed, 1);
-  assert.equal(lines.at(-1), 'left to other seeds and to --all: late/b.test.ts');
-  assert.deepEqual(
-    slowFiles.filter((path) => !existsSync(join(import.meta.dirname, '../..', path))),
-    [],
-  );
 });

@@ -1,41 +1,72 @@
-/** Finds test files and says which of them need real servers. */
+/** Finds test files, and decides which suite and which stage each of them belongs to. */
 import { globSync } from 'node:fs';
 import { join, sep } from 'node:path';
+import { GATE_FILES } from './gate-files.ts';
 
-/** `unit` files run side by side; `real` ones need root and machines, and run one after the other. */
-export type TestKind = 'unit' | 'real';
+/**
+ * The stages of a run, in order. Unit tests run in parallel and all others one at a time. The sandbox is taken down
+ * after each stage, so that its machines do not slow down the next one; baked images are kept.
+ */
+export const STAGES = ['unit', 'sandbox', 'shared zone', 'own zone', 'alone'] as const;
+export type Stage = (typeof STAGES)[number];
+
+/** `test` is `npm test`, `all` adds the gate's unit tests to it, and `exhaustive` is every file without sampling. */
+export type Suite = 'test' | 'all' | 'gate' | 'exhaustive';
 
 export interface TestFile {
   /** Relative to the checkout, with forward slashes. */
   readonly path: string;
-  readonly kind: TestKind;
+  readonly stage: Stage;
+  /** Estimated minutes of a file that is listed for the gate. Absent for the files of `npm test`. */
+  readonly gateMinutes?: number;
 }
 
-/**
- * Tests on machines and their network, in the order in which they run: the floor before what stands on it. The sandbox's
- * AWS and its toolchain are tested without either.
- */
-const REAL = [
-  /^test\/sandbox\/(?!aws-|toolchain)/,
-  /^test\/operations\//,
-  /^test\/system\//,
-  /^test\/zone\//,
+/** The stage of a file that is not listed for the gate: the first match, or else `unit`. Also the order in a stage. */
+const STAGE_BY_PATH: readonly (readonly [RegExp, Stage])[] = [
+  // It starts a sandbox of its own.
+  [/^test\/system\/demo\.test\.ts$/, 'alone'],
+  [/^test\/sandbox\/(?!aws-)/, 'sandbox'],
+  [/^test\/operations\//, 'sandbox'],
+  [/^test\/system\//, 'sandbox'],
+  [/^test\/zone\//, 'shared zone'],
 ];
 
-/**
- * Every `*.test.ts` under `<root>/test` whose path contains one of `filters` (all of them without a filter),
- * unit tests first.
- */
-export function findTests(root: string, filters: readonly string[] = []): TestFile[] {
+const LISTED: readonly TestFile[] = STAGES.flatMap((stage) =>
+  Object.entries<number>(GATE_FILES[stage]).map(([path, gateMinutes]) => ({ path, stage, gateMinutes })),
+);
+
+/** Every `*.test.ts` under `<root>/test`, in the order in which they run. */
+export function findTests(root: string): TestFile[] {
   const paths = globSync('test/**/*.test.ts', { cwd: root }).map((path) => path.split(sep).join('/'));
-  const wanted = paths.filter(
-    (path) => filters.length === 0 || filters.some((filter) => path.includes(filter)),
-  );
-  return wanted
-    .sort((a, b) => rank(a) - rank(b) || a.localeCompare(b))
-    .map((path) => ({ path, kind: rank(path) < 0 ? 'unit' : 'real' }));
+  const rank = (path: string): number => STAGE_BY_PATH.findIndex(([pattern]) => pattern.test(path));
+  const unlisted = paths
+    .filter((path) => !LISTED.some((file) => file.path === path))
+    .toSorted((a, b) => rank(a) - rank(b) || a.localeCompare(b))
+    .map((path): TestFile => ({ path, stage: STAGE_BY_PATH[rank(path)]?.[1] ?? 'unit' }));
+  const files = [...unlisted, ...LISTED.filter(({ path }) => paths.includes(path))];
+  return STAGES.flatMap((stage) => files.filter((file) => file.stage === stage));
+}
+
+/** The files of a suite. With `filters`, the files whose path contains one of them, whichever suite they belong to. */
+export function selectTests(
+  files: readonly TestFile[],
+  suite: Suite,
+  filters: readonly string[] = [],
+): TestFile[] {
+  if (filters.length > 0) return files.filter(({ path }) => filters.some((filter) => path.includes(filter)));
+  return files.filter(({ stage, gateMinutes }) => {
+    const isGateFile = gateMinutes !== undefined;
+    switch (suite) {
+      case 'test':
+        return !isGateFile;
+      case 'all':
+        return !isGateFile || stage === 'unit';
+      case 'gate':
+        return isGateFile;
+      case 'exhaustive':
+        return true;
+    }
+  });
 }
 
 export const absolute = (root: string, file: TestFile): string => join(root, file.path);
-
-const rank = (path: string): number => REAL.findIndex((files) => files.test(path));

@@ -1,5 +1,6 @@
 /** Turns what happened in test files into lines for people: one per file, details of failures only. */
 import { inspect } from 'node:util';
+import type { TestFile } from './files.ts';
 import { FileError } from './run-file.ts';
 import type { FileResult } from './run-file.ts';
 
@@ -14,6 +15,8 @@ export const NOTHING: Totals = { passed: 0, failed: 0, skipped: 0 };
 
 /** Output of a failed file beyond this many lines is cut in the middle: the beginning and the end tell most. */
 const OUTPUT_LINES = 120;
+
+const SLOWEST_FILES = 20;
 
 export function add(totals: Totals, more: Totals): Totals {
   return {
@@ -31,6 +34,49 @@ export function fileLine(path: string, result: FileResult): string {
   if (result.failed > 0) counts.push(`${result.failed} failed`);
   if (result.skipped > 0) counts.push(`${result.skipped} skipped`);
   return stepLine(result.failed === 0, path, result.ms, counts.join(', '));
+}
+
+/** The end of a run: the slowest files, every skipped test under its reason, and the files that failed. */
+export function summaryLines(results: ReadonlyMap<string, FileResult>): string[] {
+  const files = [...results].map(([path, result]) => ({ path, ...result }));
+  const slowest = files
+    .filter(({ ms }) => ms > 0)
+    .toSorted((a, b) => b.ms - a.ms)
+    .slice(0, SLOWEST_FILES)
+    .map(({ path, ms }) => `${(ms / 1_000).toFixed(1).padStart(8)} s  ${path}`);
+  const skips = files.flatMap(({ path, skips: all }) => all.map((skip) => ({ path, ...skip })));
+  const skipped = [...Map.groupBy(skips, ({ reason }) => reason)].flatMap(([reason, tests]) => [
+    indent(reason),
+    ...tests.map(({ path, name }) => `    ${path}: ${name}`),
+  ]);
+  const failed = files.filter((file) => file.failed > 0).map(({ path }) => `  ${path}`);
+  const section = (title: string, lines: readonly string[]) =>
+    lines.length > 0 ? ['', title, ...lines] : [];
+  return [
+    ...section('Slowest files:', slowest),
+    ...section(`${skips.length} skipped:`, skipped),
+    ...section('Failed files:', failed),
+    '',
+  ];
+}
+
+/** What a run would do: its files by stage, with the estimated minutes of those that are listed for the gate. */
+export function planLines(files: readonly TestFile[], parallelUnitTests: number): string[] {
+  const lines: string[] = [];
+  let total = 0;
+  for (const [stage, inStage] of Map.groupBy(files, (file) => file.stage)) {
+    const parallel = stage === 'unit' ? parallelUnitTests : 1;
+    const each = inStage.map(({ gateMinutes = 0 }) => gateMinutes);
+    const minutes = Math.max(...each, each.reduce((sum, one) => sum + one) / parallel);
+    total += minutes;
+    const estimate = minutes > 0 ? `, about ${Math.ceil(minutes)} minutes` : '';
+    lines.push(`${stage}: ${inStage.length} files, ${parallel} at a time${estimate}`);
+    for (const { path, gateMinutes } of inStage)
+      lines.push(`${(gateMinutes?.toFixed(1) ?? '').padStart(6)}  ${path}`);
+  }
+  const estimated = files.filter(({ gateMinutes }) => gateMinutes !== undefined).length;
+  const estimate = `; an estimated ${Math.ceil(total)} minutes on two idle cores for the ${estimated} gate files`;
+  return [...lines, `${files.length} files${estimated > 0 ? estimate : ''}`];
 }
 
 /** One line of a finished step: outcome, name, what it came to, milliseconds. */

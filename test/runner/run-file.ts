@@ -10,15 +10,32 @@ export interface Failure {
   readonly line?: number | undefined;
 }
 
+export interface Skip {
+  readonly name: string;
+  readonly reason: string;
+}
+
 export interface FileResult {
   readonly passed: number;
   readonly failed: number;
   readonly skipped: number;
   readonly ms: number;
   readonly failures: readonly Failure[];
+  readonly skips: readonly Skip[];
   /** What the file wrote, stdout and stderr in the order of arrival. */
   readonly output: string;
 }
+
+/** The result of a file that cannot run on this computer. It counts as one skipped test. */
+export const skippedFile = (reason: string): FileResult => ({
+  passed: 0,
+  failed: 0,
+  skipped: 1,
+  ms: 0,
+  failures: [],
+  skips: [{ name: 'all tests', reason }],
+  output: '',
+});
 
 /** What is wrong with a file as a whole; it says all there is to say. */
 export class FileError extends Error {}
@@ -51,9 +68,10 @@ export async function runFile(
   const stream = run({ files: [path], isolation: 'process', signal: limit.signal });
   stream.on('test:pass', (data) => outcomes.push({ data, failed: false }));
   stream.on('test:fail', (data) => outcomes.push({ data, failed: true }));
-  stream.on('test:complete', ({ name, nesting, details: { error, duration_ms: ms } }) => {
+  stream.on('test:complete', ({ name, nesting, skip, details: { error, duration_ms: ms } }) => {
     const why = error ? `: ${String(error.cause).slice(0, 1_500)}` : '';
-    if (nesting > 0) tell?.(`  ${error ? 'failed' : 'passed'} in ${Math.round(ms / 1_000)} s: ${name}${why}`);
+    if (nesting > 0 && !skip)
+      tell?.(`  ${error ? 'failed' : 'passed'} in ${Math.round(ms / 1_000)} s: ${name}${why}`);
   });
   stream.on('test:diagnostic', ({ message, nesting }) => nesting > 0 && tell?.(`    ${message}`));
   stream.on('test:stdout', ({ message }) => (output += message));
@@ -69,29 +87,34 @@ export async function runFile(
 function count(path: string, outcomes: readonly Outcome[]): Omit<FileResult, 'ms' | 'output'> {
   const inside = outcomes.filter(({ data }) => data.name !== path);
   const tests = inside.filter(({ data }) => data.details.type !== 'suite');
-  const skipped = tests.filter(({ data }) => data.skip !== undefined || data.todo !== undefined);
+  // Node does not report the tests of a skipped suite, so the suite stands for them.
+  const skipped = inside.filter(({ data }) => data.skip !== undefined || data.todo !== undefined);
   // A suite or test that failed only because of what is inside it is not counted again; a failed hook is.
   const broken = inside.filter((outcome) => outcome.failed && !skipped.includes(outcome));
-  const failures = broken
+  const failures: Failure[] = broken
     .filter(({ data }) => kindOf(data) !== 'subtestsFailed')
-    .map(({ data }) => failure(data, inside));
+    .map(({ data }) => ({ name: fullName(data, inside), error: causeOf(data), line: data.line }));
   const file = outcomes.find(({ data }) => data.name === path);
   if (file?.failed && failures.length === 0) failures.push(crash(file.data, tests.length));
-  if (tests.length === 0 && failures.length === 0) {
+  if (tests.length === 0 && skipped.length === 0 && failures.length === 0) {
     failures.push({ name: path, error: new FileError('The file holds no test') });
   }
   const passed = tests.filter((test) => !test.failed && !skipped.includes(test)).length;
-  return { passed, failed: failures.length, skipped: skipped.length, failures };
+  const skips = skipped.map(({ data }) => {
+    const reason = data.skip ?? data.todo;
+    return { name: fullName(data, inside), reason: typeof reason === 'string' ? reason : 'no reason given' };
+  });
+  return { passed, failed: failures.length, skipped: skips.length, failures, skips };
 }
 
-function failure(data: EventData.TestPass | EventData.TestFail, inside: readonly Outcome[]): Failure {
+function fullName(data: EventData.TestPass | EventData.TestFail, inside: readonly Outcome[]): string {
   const names = [data.name];
   for (let parent = data.parentId; parent !== undefined;) {
     const around = inside.find((outcome) => outcome.data.testId === parent)?.data;
     if (around !== undefined) names.unshift(around.name);
     parent = around?.parentId;
   }
-  return { name: names.join(' > '), error: causeOf(data), line: data.line };
+  return names.join(' > ');
 }
 
 function crash(data: EventData.TestPass | EventData.TestFail, tests: number): Failure {

@@ -13,10 +13,8 @@ export interface RunOptions {
   /** A file that takes longer is stopped and counts as failed. */
   readonly limitMs: number;
   readonly print: (text: string) => void;
-  /** Told of each test as it ends: a file of the gate takes up to an hour. */
+  /** Told of each test as it ends: a gate file takes many minutes. */
   readonly onTest?: ((line: string) => void) | undefined;
-  /** Once it says so, no other file is begun. */
-  readonly isLate?: () => boolean;
   /** Told of each file as it ends. */
   readonly onResult?: (path: string, result: FileResult) => void;
 }
@@ -25,9 +23,8 @@ export interface RunOptions {
 export async function runFiles(files: readonly TestFile[], options: RunOptions): Promise<Totals> {
   const waiting = [...files];
   let totals = NOTHING;
-  const next = () => (options.isLate?.() ? undefined : waiting.shift());
   const takeNext = async (): Promise<void> => {
-    for (let file = next(); file !== undefined; file = next()) {
+    for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
       const result = await runFile(absolute(options.root, file), options.limitMs, options.onTest);
       totals = add(totals, result);
       options.onResult?.(file.path, result);
@@ -36,12 +33,5 @@ export async function runFiles(files: readonly TestFile[], options: RunOptions):
     }
   };
   await Promise.all(Array.from({ length: options.concurrency }, takeNext));
-  if (waiting.length > 0)
-    options.print(
-      `left to other seeds and to --all: ${waiting
-        .map(({ path }) => path)
-        .toSorted()
-        .join(', ')}`,
-    );
   return totals;
 }

@@ -8,19 +8,22 @@ import { runStep } from './step.ts';
  * Sets `ZONEWRIGHT_SANDBOX_HOME` to a folder of this run while `body` runs; the first test that asks for the
  * sandbox brings it up there. Afterwards the sandbox is taken down and the folder removed. A home that the caller
  * has set is used as it is and stays up, so that a sandbox can be kept between runs.
+ *
+ * @param body gets a function that takes the sandbox down but keeps its baked images; it leaves the caller's home alone
  */
 export async function withSharedSandbox<T>(
   root: string,
   print: (text: string) => void,
-  body: () => Promise<T>,
+  body: (takeDown: () => Promise<void>) => Promise<T>,
 ): Promise<T> {
-  if (process.env['ZONEWRIGHT_SANDBOX_HOME'] !== undefined) return body();
+  if (process.env['ZONEWRIGHT_SANDBOX_HOME'] !== undefined) return body(async () => undefined);
   const home = `/var/lib/zonewright/test-${process.pid}`;
   process.env['ZONEWRIGHT_SANDBOX_HOME'] = home;
   try {
-    return await body();
+    return await body(() => takeDown(root, home, print));
   } finally {
     await takeDown(root, home, print);
+    if (readState(home) === undefined) rmSync(home, { recursive: true, force: true });
     delete process.env['ZONEWRIGHT_SANDBOX_HOME'];
   }
 }
@@ -36,5 +39,4 @@ async function takeDown(root: string, home: string, print: (text: string) => voi
       print,
     });
   }
-  if (readState(home) === undefined) rmSync(home, { recursive: true, force: true });
 }

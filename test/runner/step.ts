@@ -1,7 +1,5 @@
 /** Runs one command of a check: silent while it is good, everything it said when it is not. */
 import { spawn } from 'node:child_process';
-import { join } from 'node:path';
-import { TOOLS } from '../../toolchain/index.ts';
 import { middleCut, stepLine } from './report.ts';
 
 export interface Step {
@@ -10,8 +8,6 @@ export interface Step {
   readonly args: readonly string[];
   readonly cwd: string;
   readonly print: (text: string) => void;
-  /** Shows stderr as it comes: for what may take many minutes. */
-  readonly live?: boolean;
 }
 
 export interface StepResult {
@@ -39,10 +35,7 @@ function capture(step: Step): Promise<{ code: number; output: string }> {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()));
-    child.stderr.on('data', (chunk: Buffer) => {
-      output += chunk.toString();
-      if (step.live === true) process.stderr.write(chunk);
-    });
+    child.stderr.on('data', (chunk: Buffer) => (output += chunk.toString()));
     child.on('error', (error) =>
       resolve({ code: 127, output: `Cannot start "${step.command}": ${error.message}` }),
     );
@@ -53,33 +46,4 @@ function capture(step: Step): Promise<{ code: number; output: string }> {
       }),
     );
   });
-}
-
-/**
- * Obtains the servers that tests run on, so that no test's time limit is spent on building them. What few tests want
- * is left to them.
- */
-export async function toolchainStep(root: string, print: (text: string) => void): Promise<boolean> {
-  const monitors = ['prometheus', 'alertmanager', 'alertmanager-templates', 'node-exporter'];
-  const rare = [
-    'add-ons',
-    'argo-rollouts',
-    'chromium',
-    'helm',
-    'kernel-root',
-    'official-containerd',
-    'qemu',
-    ...monitors,
-  ];
-  const names = Object.keys(TOOLS).filter((name) => !rare.includes(name));
-  const args = [join(root, 'clients/cli/main.ts'), 'toolchain', 'install', ...names];
-  const { good } = await runStep({
-    name: 'toolchain',
-    command: process.execPath,
-    args,
-    cwd: root,
-    print,
-    live: true,
-  });
-  return good;
 }
