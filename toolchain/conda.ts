@@ -43,7 +43,6 @@ export function condaPackage({ name, version, packages, programs, keepEnvironmen
       const args = [
         'create',
         '--yes',
-        '--quiet',
         '--override-channels',
         '--channel=conda-forge',
         `--platform=${subdir}`,

@@ -2,7 +2,8 @@
 import { spawn } from 'node:child_process';
 import type { RunOptions } from './tool.ts';
 
-const TAIL_LINES = 12;
+const COMMAND_CHARACTERS = 100;
+const TAIL_LINES = 8;
 const TAIL_CHARACTERS = 2_000;
 const OUTPUT_LIMIT = 4 << 20;
 /** Time for an aborted command to clean up: mmdebstrap has mounts to remove. */
@@ -63,7 +64,8 @@ export async function runCommand(
   signal?.throwIfAborted();
   const text = output.stdout + output.stderr;
   if (failure === undefined) return text;
-  const line = [command, ...args].join(' ').slice(0, 200);
+  const whole = [command, ...args].join(' ');
+  const line = whole.length > COMMAND_CHARACTERS ? `${whole.slice(0, COMMAND_CHARACTERS)} …` : whole;
   const tail = text.trim().split('\n').slice(-TAIL_LINES).join('\n').slice(-TAIL_CHARACTERS);
   throw new CommandError(`"${line}" ${failure}\n${tail}`.trim());
 }

@@ -18,7 +18,7 @@ const conda = condaPackage({
 const runtime: Tool = {
   name: 'node',
   version: node.version,
-  onPath: { command: 'node', args: ['--version'], pattern: /^v(\S+)/, accepts: atLeast('22.19') },
+  onPath: { command: 'node', args: ['--version'], pattern: /^v(\S+)/, accepts: atLeast('24.2') },
   source: { kind: 'packages', packages: [nodeRelease, conda, nodeFromNpm], file: FILE },
 };
 
