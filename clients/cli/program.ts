@@ -9,6 +9,7 @@ import { addDoctorCommand } from './doctor.ts';
 import { addEtcdCommands } from './etcd.ts';
 import { addHelpCommand } from './help.ts';
 import { addImageCommands } from './image.ts';
+import { addInitCommand } from './init.ts';
 import { addMetricsCommands } from './metrics.ts';
 import { addNodeCommands } from './node.ts';
 import { addNotifyCommands } from './notify.ts';
@@ -28,6 +29,7 @@ import { addZoneCommands } from './zone.ts';
 
 const NOUNS = [
   addStartCommand,
+  addInitCommand,
   addImageCommands,
   addZoneCommands,
   addEtcdCommands,
