@@ -1,6 +1,7 @@
 import { parse, stringify } from 'yaml';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import { addressInRange, nodeName } from '../../domain/pki/facts.ts';
+import { minorOf } from '../../domain/zone/versions.ts';
 import type { MachineFile } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
 import { providerId } from './environment.ts';
@@ -29,9 +30,7 @@ export function kubeletConfig(
     clusterDNS: [config.cluster.dnsIp],
     clusterDomain: 'cluster.local',
     containerRuntimeEndpoint: 'unix:///run/containerd/containerd.sock',
-    // A node pulls for all of its pods alike. Without this an image that is baked in could be run no longer once somebody has
-    // pulled the same one by another name.
-    imagePullCredentialsVerificationPolicy: 'NeverVerify',
+    ...imagePullVerification(config),
     providerID: providerId(facts),
     registerWithTaints: [JOINING_TAINT],
     resolvConf: PODS_RESOLVERS,
@@ -46,6 +45,16 @@ export function kubeletConfig(
   const merged = merge(document, profile);
   const file = { path: '/etc/kubernetes/kubelet.yaml', text: stringify(merged) };
   return { file, cgroupDriver: merged['cgroupDriver'] };
+}
+
+/**
+ * A node pulls with the same credentials for all of its pods. With verification, an image that is baked in could no longer run
+ * once a pod has pulled it under another name. Kubelets before 1.35 do not verify, and refuse to start with this setting.
+ */
+function imagePullVerification({ cluster }: MachineConfig): Tree {
+  const version = cluster.versions['kubernetes'];
+  const verifies = version === undefined || minorOf(version) >= 35;
+  return verifies ? { imagePullCredentialsVerificationPolicy: 'NeverVerify' } : {};
 }
 
 /** https://kubernetes.io/docs/reference/config-api/kube-proxy-config.v1alpha1/ */

@@ -7,6 +7,7 @@ import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import { unitsOf } from '../../agents/join/units.ts';
 import { configFiles } from '../../agents/configs/index.ts';
+import { kubeletConfig } from '../../agents/configs/worker.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { authorityProfiles, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorities.ts';
 import { ROLES, type MachineRole } from '../../domain/pki/facts.ts';
@@ -182,6 +183,15 @@ test('a node registers with the joining taint, its provider id and its place', (
   );
   const labels = unitCommand('kubelet.service', variables).find((word) => word.startsWith('--node-labels='));
   assert.match(labels ?? '', /topology\.kubernetes\.io\/zone=us-west-2a/);
+});
+
+test('only a kubelet that knows it gets the policy for verifying image pulls', () => {
+  const config = machineConfigSchema.parse(machineConfig('worker'));
+  const hasPolicy = (kubernetes: string) => {
+    const cluster = { ...config.cluster, versions: { kubernetes } };
+    return kubeletConfig({ ...config, cluster }, nodeFacts(), undefined).file.text.includes('NeverVerify');
+  };
+  assert.deepEqual(['1.33.4', '1.34.3', '1.35.0', '1.36.3'].filter(hasPolicy), ['1.35.0', '1.36.3']);
 });
 
 test('workers and borders reach the API by their own proxy', () => {
