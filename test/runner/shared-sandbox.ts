@@ -1,5 +1,6 @@
 /** Gives the tests on real servers one sandbox home and leaves nothing of it behind. */
 import { rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { readState } from '../../sandbox/state.ts';
 import { runStep } from './step.ts';
@@ -17,7 +18,9 @@ export async function withSharedSandbox<T>(
   body: (takeDown: () => Promise<void>) => Promise<T>,
 ): Promise<T> {
   if (process.env['ZONEWRIGHT_SANDBOX_HOME'] !== undefined) return body(async () => undefined);
-  const home = `/var/lib/zonewright/test-${process.pid}`;
+  // Without root no sandbox starts, but tests still look into its home.
+  const parent = process.getuid?.() === 0 ? '/var/lib/zonewright' : tmpdir();
+  const home = join(parent, `test-${process.pid}`);
   process.env['ZONEWRIGHT_SANDBOX_HOME'] = home;
   try {
     return await body(() => takeDown(root, home, print));
