@@ -28,4 +28,4 @@ web:
           process.on('SIGTERM', () => process.exit(0));
           const body = `web v1 ${require('node:os').hostname()}\n`;
           const answer = (request, response) => setTimeout(() => response.end(body), 100);
-          require('node:http').createServer(answer).listen(8080);
+          require('node:http').createServer(answer).listen(8080, () => console.log(body.trim(), 'is listening'));

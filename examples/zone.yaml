@@ -16,7 +16,7 @@ image:
   recipe: images/zone # baked when no verified image of this content exists; or: id, digest
 
 kubernetes:
-  version: 1.36.3
+  version: 1.34.3 # 1.33 to 1.36; the sandbox can get this one prebuilt
   podCidr: 10.64.0.0/16 # a /24 for each worker
   serviceCidr: 10.96.0.0/16
 
@@ -29,6 +29,9 @@ border:
   # count: 2 # each with an address of its own
   # loadBalancer: true # passes a dead one by within seconds
   publicPorts: [80, 443]
+  # Who may connect by SSH, which "zone tunnel" and "service logs" need. This range is the sandbox's host and is not
+  # routed on the internet: on AWS, replace it with the addresses that you connect from.
+  sshFrom: [198.18.0.0/15]
 
 director:
   instanceType: t3.medium

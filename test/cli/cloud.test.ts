@@ -591,7 +591,10 @@ test('an image without the agents that a zone asks for is refused, by id and by 
 async function updatable(t: TestContext, imageId: string = cloud.front.sourceImageId) {
   const { folder, run } = person(t);
   const file = (changes: object) =>
-    zoneFile(folder, (spec) => Object.assign(spec, { zone: 9, image: { id: imageId } }, changes));
+    zoneFile(folder, (spec) => {
+      const kubernetes = { ...spec['kubernetes'], version: '1.36.3' };
+      Object.assign(spec, { zone: 9, image: { id: imageId }, kubernetes }, changes);
+    });
   const world = activeZone((await readZoneSpec(file({}))).spec);
   const manifest = JSON.parse(JSON.stringify(world.manifest).replaceAll(IMAGE, imageId)) as ZoneManifest;
   await put(manifestKey('zone09'), manifest);
