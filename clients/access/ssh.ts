@@ -9,6 +9,7 @@ import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { findMachine, machinesOf, machineStates, type MachineState } from '../zones/machines.ts';
 import { enter, type Entry } from './pass.ts';
+import { requireSsh } from './programs.ts';
 
 export interface Way {
   readonly manifest: ZoneManifest;
@@ -26,7 +27,7 @@ export interface Way {
  *
  * @param node by any of its names, or `border` for one that runs; without it only that is passed, which everybody may who
  *   has a pass
- * @throws {ClientError} when there is no such machine, or the zone lets in nobody's SSH, or not this person's
+ * @throws {ClientError} when there is no such machine, SSH is closed, or the user has no access
  */
 export async function withSsh<T>(
   zone: string,
@@ -36,6 +37,7 @@ export async function withSsh<T>(
   const context = loadContext();
   const manifest = await findZone(zone, context);
   mustLetIn(manifest);
+  requireSsh();
   const name = node === undefined || node === 'border' ? undefined : findMachine(manifest, node).machine;
   const entry = await enter(manifest.zone);
   if (node !== undefined && entry.may !== 'cluster-admin')
@@ -73,9 +75,14 @@ export const shellLine = (words: readonly string[]): string =>
 /** @throws {ClientError} before anything is asked for */
 function mustLetIn({ domain, spec }: Pick<ZoneManifest, 'domain' | 'spec'>): void {
   if (spec.border.sshFrom.length > 0) return;
-  throw new ClientError(EXIT.refused, `Cannot enter "${domain}": its border lets in nobody's SSH`, {
-    expectation: 'addresses that people come from, as "border.sshFrom" of the file that it is created from',
-  });
+  throw new ClientError(
+    EXIT.refused,
+    `Cannot enter "${domain}": SSH is closed because "border.sshFrom" is empty`,
+    {
+      expectation:
+        'your address range in "border.sshFrom" of the zone file, then "zonewright zone update <file>"',
+    },
+  );
 }
 
 /** https://man.openbsd.org/ssh_config */

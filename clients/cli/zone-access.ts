@@ -85,10 +85,13 @@ async function tunnel(
   const { openTunnel } = await import('../access/tunnel.ts');
   const { withSsh } = await import('../access/ssh.ts');
   const { attend } = await import('../access/attend.ts');
+  const { programFor } = await import('../access/programs.ts');
   return withSsh(zone, to?.node, async (way) => {
+    const { version } = way.manifest.spec.kubernetes;
+    const command = program && (await programFor(program, version, (line) => output.progress(line)));
     const { address, ended, close, env } = await openTunnel(way, to?.port, port);
     try {
-      if (program !== undefined) return await attend(output, program, args, env);
+      if (command !== undefined) return await attend(output, command, args, env);
       const node = to === undefined ? 'API server' : way.machine.machine;
       output.result(
         { format: 'tunnel/1', zone: way.manifest.zone, node, address },
