@@ -1,4 +1,4 @@
-/** Brings the sandbox up: chooses addresses, starts its processes in order, makes the environment in it. */
+/** Brings the sandbox up: chooses addresses, starts its processes, makes the environment in it. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { takeDown } from './down.ts';
@@ -11,7 +11,7 @@ import { isAlive } from './processes.ts';
 import { WORKER_PROCESSES, zoneProxy } from './own-processes.ts';
 import { SERVERS, type Service, type ServiceContext } from './services.ts';
 import { readState, sandboxHome, type SandboxState, statePath, writePrivate } from './state.ts';
-import { obtainAll, outlook, type ToolName } from '../toolchain/index.ts';
+import { obtainAll, outlook, type Progress, type ToolName } from '../toolchain/index.ts';
 import { withLock } from '../toolchain/lock.ts';
 
 export interface SandboxProgress {
@@ -26,13 +26,20 @@ export interface UpOptions extends Wishes {
   readonly home?: string;
   readonly onProgress?: (progress: SandboxProgress) => void;
   readonly signal?: AbortSignal;
-  /** Tools that recipes will ask for: obtained beside the sandbox's own, which are not there either the first time. */
-  readonly recipeTools?: readonly ToolName[];
+  /** Receives the progress of the sandbox's tools in place of `onProgress`, for a caller that obtains other tools at the same time. */
+  readonly onToolProgress?: (progress: Progress) => void;
   /** What to run; tests run their own. */
   readonly servers?: readonly Service[];
   readonly workers?: readonly Service[];
   readonly environment?: (state: SandboxState) => Promise<void>;
 }
+
+/** The servers that must answer before a server starts. All others start at once. */
+const DEPENDENCIES: Readonly<Record<string, readonly string[]>> = {
+  front: ['moto', 's3'],
+  // It listens on an address that the front creates.
+  'zone-proxy': ['front', 'temporal'],
+};
 
 /**
  * Starts everything and returns once it answers. The processes live on when the caller ends.
@@ -47,9 +54,9 @@ export async function up(options: UpOptions = {}): Promise<SandboxState> {
 }
 
 async function bringUp(home: string, options: UpOptions): Promise<SandboxState> {
-  const run = new Run(home, options);
   const servers = options.servers ?? [...SERVERS, zoneProxy];
   const workers = options.workers ?? WORKER_PROCESSES;
+  const run = new Run(home, options, [...servers, ...workers]);
   const dead = deadOf(home, [...servers, ...workers]);
   const wanted = dead ?? [...servers, ...workers];
   const tools = await run.step('tools', (say) => obtainTools(wanted, options, say));
@@ -61,7 +68,7 @@ async function bringUp(home: string, options: UpOptions): Promise<SandboxState> 
   await takeDown(home);
   try {
     await prepare(home, options);
-    for (const service of servers) await run.start(service, tools);
+    await run.startTogether(servers, tools);
     await run.step('environment', () => (options.environment ?? createEnvironment)(stateOf(home)));
     for (const service of workers) await run.start(service, tools);
     return stateOf(home);
@@ -89,18 +96,13 @@ function deadOf(home: string, services: readonly Service[]): readonly Service[] 
   );
 }
 
-async function obtainTools(
+function obtainTools(
   services: readonly Service[],
-  { signal, recipeTools = [] }: UpOptions,
+  { signal, onToolProgress }: UpOptions,
   say: (message: string) => void,
 ): Promise<Partial<Record<ToolName, string>>> {
   const names = [...new Set(services.flatMap((service) => service.tools))];
-  const options = { onProgress: outlook(say), ...(signal && { signal }) };
-  const [own] = await Promise.all([
-    obtainAll(names, options),
-    obtainAll(recipeTools, { ...options, pinned: true }),
-  ]);
-  return own;
+  return obtainAll(names, { onProgress: onToolProgress ?? outlook(say), ...(signal && { signal }) });
 }
 
 function stateOf(home: string): SandboxState {
@@ -114,8 +116,11 @@ function stateOf(home: string): SandboxState {
 class Run {
   readonly #home: string;
   readonly #options: UpOptions;
+  /** The state file lists processes in this order, and `down` stops them in reverse. */
+  readonly #order: readonly string[];
 
-  constructor(home: string, options: UpOptions) {
+  constructor(home: string, options: UpOptions, services: readonly Service[]) {
+    this.#order = services.map(({ name }) => name);
     this.#home = home;
     this.#options = options;
   }
@@ -136,13 +141,42 @@ class Run {
     return result;
   }
 
-  start(service: Service, tools: Partial<Record<ToolName, string>>): Promise<void> {
+  /** After a failure it waits until no other start is in progress, so that the caller can take everything down. */
+  async startTogether(services: readonly Service[], tools: Partial<Record<ToolName, string>>): Promise<void> {
+    const failed = new AbortController();
+    const signal = AbortSignal.any([failed.signal, this.#options.signal ?? []].flat());
+    const started = new Map<string, Promise<void>>();
+    for (const service of services) {
+      const needed = (DEPENDENCIES[service.name] ?? []).flatMap((name) => started.get(name) ?? []);
+      started.set(
+        service.name,
+        Promise.all(needed).then(() => this.start(service, tools, signal)),
+      );
+    }
+    try {
+      await Promise.all(started.values());
+    } catch (error) {
+      failed.abort();
+      await Promise.allSettled(started.values());
+      throw error;
+    }
+  }
+
+  start(
+    service: Service,
+    tools: Partial<Record<ToolName, string>>,
+    signal = this.#options.signal,
+  ): Promise<void> {
     return this.step(service.name, async () => {
       const context: ServiceContext = { home: this.#home, state: stateOf(this.#home), tools };
       const running = await launch(service, context);
-      const processes = [...context.state.processes.filter(({ name }) => name !== service.name), running];
-      writePrivate(statePath(this.#home), { ...context.state, processes });
-      await waitUntilReady(service, running, context, this.#options.signal);
+      // Read again: other services may have been launched in the meantime.
+      const state = stateOf(this.#home);
+      const processes = [...state.processes.filter(({ name }) => name !== service.name), running].toSorted(
+        (a, b) => this.#order.indexOf(a.name) - this.#order.indexOf(b.name),
+      );
+      writePrivate(statePath(this.#home), { ...state, processes });
+      await waitUntilReady(service, running, context, signal);
     });
   }
 }

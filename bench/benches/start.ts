@@ -10,7 +10,7 @@ import { Measurements } from '../measurement.ts';
 type Phases = readonly (readonly [phase: string, end: RegExp])[];
 
 /** Lines of `npm start` that end a phase, in their order. */
-const ANSWERED = ['zone, to the pod that answered', /^a pod of the zone answered/] as const;
+const ANSWERED = ['zone, to the pod that answered', /^ {2}the zone is ready after /] as const;
 const CHAPTER = (name: string) => [name, new RegExp(`^  ${name}: `)] as const;
 const CHAPTERS = [
   CHAPTER('service apply'),
@@ -19,17 +19,17 @@ const CHAPTERS = [
   CHAPTER('node join'),
   CHAPTER('node remove'),
 ] as const;
-const SHOWN = ['last words', /^everything is shown/] as const;
+const SHOWN = ['last words', /^The demo finished after /] as const;
 const DOWN = ['taking everything down', /^✓ sandbox down/] as const;
 const UNBAKED_PHASES: Phases = [
-  ['sandbox up', /^Temporal UI:/],
-  ['packing the recipe', /^baking /],
-  ['uploading it, bake', /^Zone .* in /],
+  ['sandbox up, while the recipe is packed', /^Temporal UI:/],
+  ['uploading the recipe', /^ {2}workflow BakeAmi,/],
+  ['bake', /^ {2}workflow CreateZone,/],
   ...[ANSWERED, ...CHAPTERS, SHOWN, DOWN],
 ];
 const BAKED_PHASES: Phases = [
   ['sandbox up', /^Temporal UI:/],
-  ['finding the image of the recipe', /^Zone .* in /],
+  ['finding the image of the recipe', /^ {2}workflow CreateZone,/],
   ...[ANSWERED, ...CHAPTERS, SHOWN, DOWN],
 ];
 

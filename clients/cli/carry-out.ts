@@ -23,7 +23,9 @@ export async function approve(
   for (const { takesAway } of requests) if (takesAway !== undefined) output.progress(takesAway);
   const needing = requests.filter(({ type }) => operations[type].approval);
   if (needing.length === 0) return;
-  output.progress(needing.map(({ plan }) => plan).join('\n\n'));
+  const plans = needing.map(({ plan }) => plan).join('\n\n');
+  if (output.presenter === undefined) output.progress(plans);
+  else output.presenter.plan(plans);
   if ('approvedPlan' in asker) {
     for (const { id } of needing) output.progress(`"zonewright op approve ${id}" lets it go on`);
     return;
@@ -36,7 +38,7 @@ export async function carryOut<T extends OperationType>(
   wish: Wish,
   request: OperationRequest<T>,
 ): Promise<Outcome<ResultOf<T>>> {
-  const { sources, asker, options } = wish;
+  const { output, sources, asker, options } = wish;
   if (request.needs !== undefined) {
     const { bake, then } = request.needs;
     // What comes next needs the image: it is detached once it has begun itself.
@@ -50,7 +52,8 @@ export async function carryOut<T extends OperationType>(
   const { follow } = await import('../terminal/follow.ts');
   const session = { client, context: sources.context };
   const handle = await request.start(client, asker);
-  if (options.log !== true || request.log === undefined) return follow(session, handle, options);
+  if (options.log !== true || request.log === undefined)
+    return follow(session, handle, options, output.presenter);
   const ended = new AbortController();
   const logging = request.log(ended.signal).catch((error: unknown) => {
     sources.progress(`The log cannot be followed: ${String(error)}`);

@@ -3,7 +3,6 @@ import type { Command } from 'commander';
 import { InvalidArgumentError, Option } from 'commander';
 import type { ProfileName } from '../../sandbox/aws/profiles.ts';
 import type { Wishes } from '../../sandbox/prepare.ts';
-import type { UpOptions } from '../../sandbox/up.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { duration, table, verb } from '../terminal/output.ts';
 import type { Output } from '../terminal/output.ts';
@@ -69,25 +68,29 @@ export function addSandboxCommands(program: Command): void {
     );
 }
 
-/** Starts the sandbox and says each step on stderr; Ctrl-C takes down what was started. */
-export async function bringUp(
-  output: Output,
-  wishes: Wishes & Pick<UpOptions, 'recipeTools'> = {},
-): Promise<void> {
+/** Starts the sandbox and reports each step on stderr; Ctrl-C takes down what was started. */
+async function bringUp(output: Output, wishes: Wishes): Promise<void> {
   const { up } = await import('../../sandbox/up.ts');
-  const interrupted = new AbortController();
-  const stop = (): void => interrupted.abort();
-  process.once('SIGINT', stop);
-  process.once('SIGTERM', stop);
-  try {
-    await up({
-      signal: interrupted.signal,
+  await interruptible((signal) =>
+    up({
+      signal,
       ...wishes,
       onProgress: ({ step, state, message, elapsedMs }) => {
         if (state === 'done') output.progress(`✓ ${step} (${duration(elapsedMs)})`);
         else if (message !== undefined) output.progress(`  ${step}: ${message}`);
       },
-    });
+    }),
+  );
+}
+
+/** While `body` runs, SIGINT and SIGTERM abort its signal instead of ending the process, so that it can clean up. */
+export async function interruptible<T>(body: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const interrupted = new AbortController();
+  const stop = (): void => interrupted.abort();
+  process.once('SIGINT', stop);
+  process.once('SIGTERM', stop);
+  try {
+    return await body(interrupted.signal);
   } finally {
     process.off('SIGINT', stop);
     process.off('SIGTERM', stop);

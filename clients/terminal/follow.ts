@@ -8,8 +8,8 @@ import { lastProgressOf, lookAgain } from '../operations/explain.ts';
 import type { Look } from '../operations/explain.ts';
 import { failureOf } from '../operations/outcome.ts';
 import type { FollowOptions, Outcome } from './conclude.ts';
+import type { Presenter, Screen } from './presenter.ts';
 import { openScreen } from './screen.ts';
-import type { Screen } from './screen.ts';
 
 const POLL_MS = 1_000;
 
@@ -18,16 +18,19 @@ export async function follow<R>(
   { client, context }: Session,
   handle: WorkflowHandle,
   options: FollowOptions = {},
+  presenter?: Presenter,
 ): Promise<Outcome<R>> {
   const operation = handle.workflowId;
   if (options.detach === true) return { operation, state: 'running' };
-  const { runId } = await handle.describe();
-  process.stderr.write(`${operation}  ${uiLink(context, { id: operation, runId }) ?? ''}`.trimEnd() + '\n');
+  const { runId, type } = await handle.describe();
+  const ownScreen = presenter?.follow({ id: operation, type });
+  if (ownScreen === undefined)
+    process.stderr.write(`${operation}  ${uiLink(context, { id: operation, runId }) ?? ''}`.trimEnd() + '\n');
   const stop = new AbortController();
   const interrupt = (): void => stop.abort();
   process.once('SIGINT', interrupt);
   const timer = options.wait === undefined ? undefined : setTimeout(interrupt, options.wait);
-  const screen = openScreen(options.plain);
+  const screen = ownScreen ?? openScreen(options.plain);
   const watching = watch(client, { id: operation, runId: options.runId }, screen, stop.signal);
   // A call that is under way when the connection closes would be tried again on a channel that is no more.
   const stopWatching = async (): Promise<void> => {

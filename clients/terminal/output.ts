@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import type { ExitCode } from '../../connections/errors.ts';
 import { cut } from '../../domain/cut.ts';
 import type { Document } from './documents.ts';
+import type { Presenter } from './presenter.ts';
 
 export interface Output {
   readonly json: boolean;
@@ -15,6 +16,8 @@ export interface Output {
   line(text: string): void;
   /** What happens meanwhile; never part of the result. */
   progress(line: string): void;
+  /** Replaces the usual display of plans and running operations. */
+  readonly presenter?: Presenter;
 }
 
 export function outputOf(options: { readonly json?: boolean }): Output {

@@ -2,24 +2,15 @@
 import { createColors } from 'picocolors';
 import { pausedBy } from '../../domain/explain.ts';
 import type { Explanation, Question, Retry, StepView } from '../../domain/explain.ts';
-import type { Look } from '../operations/explain.ts';
 import { isFailing } from '../operations/retries.ts';
 import { deadline, moment } from '../../domain/moment.ts';
 import { zoneFileLines } from '../../domain/resources/dns-records.ts';
 import { drawTree, MARKS, PLAIN } from './progress-tree.ts';
 import type { Colors } from './progress-tree.ts';
 import { duration } from './output.ts';
+import type { Screen, Shown } from './presenter.ts';
 
 const ESC = String.fromCharCode(27);
-
-/** How an operation stands. */
-export type Shown = Pick<Look, 'progress' | 'explanation' | 'unpolled'>;
-
-export interface Screen {
-  show(shown: Shown): void;
-  /** Leaves the last picture standing. */
-  end(): void;
-}
 
 export const openScreen = (plain = false): Screen =>
   !plain && process.stderr.isTTY && process.env['TERM'] !== 'dumb' ? new LiveScreen() : new PlainScreen();

@@ -1,0 +1,85 @@
+/** A short display of an operation: one line for each group of steps, and everything that fails or needs an answer in full. */
+import type { StepView } from '../../domain/explain.ts';
+import { isFailing } from '../operations/retries.ts';
+import { duration } from './output.ts';
+import type { Screen, Shown } from './presenter.ts';
+import { MARKS } from './progress-tree.ts';
+import { questionLines, unpolledLine } from './screen.ts';
+
+export interface SummaryListener {
+  /** A line to print. */
+  say(line: string): void;
+  /** What is in progress, for when nothing has been printed for a while; undefined while a question is open. */
+  status(text: string | undefined): void;
+}
+
+export class SummaryScreen implements Screen {
+  readonly #listener: SummaryListener;
+  readonly #said = new Set<string>();
+  #undone: readonly StepView[] = [];
+
+  constructor(listener: SummaryListener) {
+    this.#listener = listener;
+  }
+
+  show({ progress, explanation, unpolled }: Shown): void {
+    const steps = progress?.steps ?? [];
+    for (const [name, group] of groupsOf(steps)) {
+      if (group.every(({ state }) => state === 'done')) this.#once(`done ${name}`, groupLine(name, group));
+    }
+    if (progress !== undefined) this.#undone = steps.filter(({ state }) => state === 'undone');
+    for (const { step, state, error } of steps) {
+      if (state === 'failed' || state === 'left')
+        this.#once(`${state} ${step} ${error}`, `${MARKS[state]} ${step}: ${error ?? state}`);
+    }
+    for (const queue of unpolled) this.#once(`unpolled ${queue}`, unpolledLine(queue));
+    if (explanation?.question !== undefined) {
+      const { operation, question } = explanation;
+      this.#once(`question ${question.id}`, ...questionLines(operation, question));
+      this.#listener.status(undefined);
+      return;
+    }
+    const retries = (explanation?.retries ?? []).filter(isFailing);
+    const failures = retries.map(({ activity, error }) => `; retrying ${activity}: ${error.split('\n')[0]}`);
+    this.#listener.status(`${activityOf(steps, explanation?.waits[0]?.what)}${failures.join('')}`);
+  }
+
+  end(): void {
+    if (this.#undone.length === 0) return;
+    const names = new Set(this.#undone.map(({ step }) => groupName(step)));
+    this.#once('undone', `${MARKS.undone} deleted: ${[...names].join(', ')}`);
+  }
+
+  #once(key: string, ...lines: readonly string[]): void {
+    if (this.#said.has(key)) return;
+    this.#said.add(key);
+    for (const line of lines) this.#listener.say(`  ${line}`);
+  }
+}
+
+/** `network` for `network/vpc`, and `machines/worker-0` for `machines/worker-0/instance`. */
+const groupName = (step: string): string => /^(machines\/)?[^/]+/.exec(step)?.[0] ?? step;
+
+/** If all steps are in one group, its line would say nothing, so each step stands alone. */
+function groupsOf(steps: readonly StepView[]): Map<string, StepView[]> {
+  const groups = Map.groupBy(steps, ({ step }) => groupName(step));
+  return groups.size === 1 ? Map.groupBy(steps, ({ step }) => step) : groups;
+}
+
+function groupLine(name: string, steps: readonly StepView[]): string {
+  const times = steps.flatMap(({ startedAt, endedAt }) =>
+    startedAt === undefined || endedAt === undefined ? [] : [Date.parse(startedAt), Date.parse(endedAt)],
+  );
+  const took = times.length === 0 ? '' : ` (${duration(Math.max(...times) - Math.min(...times))})`;
+  const [only] = steps;
+  if (only === undefined || steps.length > 1) return `${MARKS.done} ${name}: ${steps.length} steps${took}`;
+  return `${MARKS.done} ${only.summary}${took}`;
+}
+
+function activityOf(steps: readonly StepView[], waitsFor: string | undefined): string {
+  const done = steps.filter(({ state }) => state === 'done').length;
+  const active = steps.find(({ state }) => state === 'running' || state === 'undoing');
+  if (active === undefined)
+    return `${done} steps done${waitsFor === undefined ? '' : `; waiting for ${waitsFor}`}`;
+  return `${done} steps done; ${active.state === 'undoing' ? `undoing ${active.step}` : active.summary}`;
+}
