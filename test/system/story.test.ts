@@ -8,10 +8,23 @@ import { findLeftovers } from '../../sandbox/leftovers.ts';
 import { run as runCommand } from '../../sandbox/network/commands.ts';
 import { endProcesses } from '../../sandbox/processes.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
+import { SANDBOX_KUBERNETES } from '../../toolchain/kubernetes.ts';
 import { checkLeastPrivilege } from './least-privilege.ts';
 import { bornAt, inside, isReady, kubectl, machinesOf, nodes, reboot } from './machines.ts';
 import type { Machine } from './machines.ts';
-import { good, inventory, json, keysBelow, operations, PERSON, root, run, sandbox, until } from './person.ts';
+import {
+  front,
+  good,
+  inventory,
+  json,
+  keysBelow,
+  operations,
+  PERSON,
+  root,
+  run,
+  sandbox,
+  until,
+} from './person.ts';
 import type { Step } from './person.ts';
 import { writeRecipe } from './recipes.ts';
 
@@ -28,6 +41,12 @@ interface Baked {
 
 const stepsOf = async (id: string): Promise<readonly Step[]> =>
   (await json<{ steps: Step[] }>('op', 'show', id)).steps;
+
+/** The calls to AWS so far that start a machine or make something that a bake needs. */
+const bakingCalls = async (): Promise<string[]> =>
+  (await front().calls())
+    .filter(({ service, action }) => service !== 's3' && /^(Run|Create|Copy|Register)/.test(action))
+    .map(({ action }) => action);
 
 const commands = (script: string): Promise<string> => runCommand('sh', ['-ec', script]);
 
@@ -93,12 +112,16 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
       runs.map(({ state, actor }) => [state, actor]),
       [['done', PERSON.ZONEWRIGHT_ACTOR]],
     );
+    const work = await bakingCalls();
+    assert.ok(work.includes('RunInstances') && work.includes('CreateImage'), work.join());
     const again = await json<Baked>('image', 'bake', folder);
     assert.deepEqual(again.result, { ...asked.result, adopted: true });
+    // "At once" means that nothing was built or tested again.
+    assert.deepEqual(await bakingCalls(), work);
   });
 
   test('image list and show: the image of the zone, verified, with what it was made of', async () => {
-    const baked = await json<Baked>('image', 'bake', RECIPE);
+    const baked = await json<Baked>('image', 'bake', RECIPE, '--kubernetes', SANDBOX_KUBERNETES);
     zoneImage = baked.result.imageId;
     const list = await good('image', 'list');
     assert.match(list.stdout, new RegExp(`^${zoneImage} +zone +verified +available +\\d{4}-`, 'm'));
