@@ -11,9 +11,6 @@ export const CODE_ROOT: string = join(import.meta.dirname, '..');
 
 const EXTENSION = extname(import.meta.filename);
 
-/** The checkout or the installed package: the folder with `clients/cli/zonewright` and `docs/`. */
-export const PACKAGE_ROOT: string = EXTENSION === '.ts' ? CODE_ROOT : dirname(CODE_ROOT);
-
 /** @param source a module's path in the checkout, such as `workers/main.ts`; an absolute path is returned unchanged */
 export function modulePath(source: string): string {
   return isAbsolute(source) ? source : join(CODE_ROOT, source.replace(/\.ts$/, EXTENSION));

@@ -91,17 +91,20 @@ async function cachedNode() {
   const record = join(cacheRoot(), `launcher-node-${process.platform}-${process.arch}`);
   const remembered = existsSync(record) ? readFileSync(record, 'utf8').trim() : '';
   if (remembered !== '' && isSupported(versionOf(remembered))) return remembered;
+  process.stderr.write(`zonewright does not run on Node ${process.versions.node}; obtaining Node 24 …\n`);
   try {
     if (IS_CHECKOUT) module.register('./typescript-hooks.mjs', import.meta.url);
     const { obtainNode } = await import(pathToFileURL(moduleFile('toolchain/runtime-node.ts')).href);
     const node = await obtainNode();
+    if (!isSupported(versionOf(node)))
+      throw new Error(`"${node}" does not run, or is not a supported version`);
     mkdirSync(dirname(record), { recursive: true });
     writeFileSync(record, `${node}\n`);
     return node;
   } catch (error) {
     throw new LaunchError(
       [
-        `Cannot run on Node ${process.versions.node}, and cannot obtain another Node`,
+        'Cannot obtain Node 24',
         `  expected: ${SUPPORTED}, on PATH or in ZONEWRIGHT_NODE`,
         `  because: ${error.message}`,
       ].join('\n'),

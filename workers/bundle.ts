@@ -1,10 +1,10 @@
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { CODE_ROOT, installedDependencies, modulePath, modulesIn } from '../bin/installation.ts';
-import { cacheRoot } from '../toolchain/cache-folder.ts';
+import { cacheRoot, writableCacheFolder } from '../toolchain/cache-folder.ts';
 import { withPortableModuleNames } from './module-names.ts';
 
 /** Part of every bundle: without it a query may stop an operation for good. */
@@ -38,6 +38,7 @@ export async function workflowBundle(
 ): Promise<{ readonly codePath: string }> {
   const codePath = pathOf(interceptors);
   if (existsSync(codePath)) return { codePath };
+  writableCacheFolder(cacheFolder());
   // The bundler reads settings from its working directory, so that must not be the caller's.
   const { stdout } = await promisify(execFile)(process.execPath, [import.meta.filename, ...interceptors], {
     cwd: CODE_ROOT,
@@ -48,6 +49,7 @@ export async function workflowBundle(
 async function build(interceptors: readonly string[]): Promise<string> {
   const codePath = pathOf(interceptors);
   if (existsSync(codePath)) return codePath;
+  writableCacheFolder(cacheFolder());
   const { bundleWorkflowCode } = await import('@temporalio/worker');
   const { code } = await bundleWorkflowCode({
     workflowsPath: modulePath('workflows/index.ts'),
@@ -55,7 +57,6 @@ async function build(interceptors: readonly string[]): Promise<string> {
     webpackConfigHook: withPortableModuleNames,
     logger: { ...quiet, error: (message: string) => process.stderr.write(`${message}\n`) },
   });
-  mkdirSync(cacheFolder(), { recursive: true });
   const draft = `${codePath}.${process.pid}`;
   writeFileSync(draft, code);
   renameSync(draft, codePath);

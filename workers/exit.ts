@@ -2,13 +2,14 @@ import { inspect } from 'node:util';
 import { ClientError, EXIT } from '../connections/errors.ts';
 import { InvalidInput } from '../domain/errors.ts';
 import { reasonOf } from '../domain/reasons/failure.ts';
+import { CacheError } from '../toolchain/cache-folder.ts';
 
 /**
- * Ends a server process that was started as a script. Wrong flags, a wrong context and an unreachable Temporal are reported
+ * Ends a server process that was started as a script. Wrong flags, a wrong context, an unwritable cache and an unreachable Temporal are reported
  * as the command line reports them. Any other error is thrown on, so that Node prints its stack.
  */
 export function exitWithError(error: unknown): never {
-  if (!(error instanceof ClientError || error instanceof InvalidInput || isFlagError(error))) throw error;
+  if (!isSetupError(error)) throw error;
   const lines = [`error: ${error.message}`];
   if (error instanceof ClientError) {
     if (error.expectation !== undefined) lines.push(`  expected: ${error.expectation}`);
@@ -19,6 +20,8 @@ export function exitWithError(error: unknown): never {
   process.exit(error instanceof ClientError ? error.exitCode : EXIT.usage);
 }
 
-function isFlagError(error: unknown): error is Error {
+function isSetupError(error: unknown): error is Error {
+  if (error instanceof ClientError || error instanceof InvalidInput || error instanceof CacheError)
+    return true;
   return error instanceof Error && 'code' in error && String(error.code).startsWith('ERR_PARSE_ARGS_');
 }

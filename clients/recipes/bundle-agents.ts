@@ -14,7 +14,7 @@ import { CODE_ROOT, installedDependencies, modulePath, modulesIn } from '../../b
 import { AGENTS } from '../../domain/agents.ts';
 import type { Agents } from '../../domain/machines/agent.ts';
 import { agentUnits, agentUsers } from '../../machine/agent-files.ts';
-import { cacheRoot } from '../../toolchain/cache-folder.ts';
+import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
 import { bundlePrograms, PROTOCOL } from './bundle-programs.ts';
 
 const BUNDLERS = ['clients/recipes/bundle-agents.ts', 'clients/recipes/bundle-programs.ts'];
@@ -49,6 +49,7 @@ export async function bundleAgents(options: BundleOptions = {}): Promise<string>
   const cache = options.cache ?? cacheRoot();
   const folder = join(cache, 'agents', sourcesHash(programs, architecture));
   if (existsSync(folder)) return folder;
+  writableCacheFolder(dirname(folder));
   const outputs = await bundlePrograms(programs);
   const partial = `${folder}.${randomUUID()}.partial`;
   rmSync(partial, { recursive: true, force: true });

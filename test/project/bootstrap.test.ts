@@ -225,7 +225,7 @@ test('when no Node can be obtained, the command gives the cause and the way out,
   assert.equal(status, 2);
   assert.match(
     stderr,
-    /^error: Cannot run on Node .*\n {2}expected: .*ZONEWRIGHT_NODE\n {2}because: the download was refused\n$/,
+    /^.*obtaining Node 24 …\nerror: Cannot obtain Node 24\n {2}expected: .*ZONEWRIGHT_NODE\n {2}because: the download was refused\n$/,
   );
 });
 
