@@ -30,6 +30,8 @@ export async function bundlePrograms(
     banner: { js: COMMONJS },
     // Asked only for modules of workflow code, which no program here has.
     define: { 'require.resolve': 'zwResolve' },
+    // Temporal's native module is copied beside the programs. Newer SDKs require it by a literal path.
+    external: ['*.node'],
     plugins: [withoutWorkflows, etcdProtocol],
     logLevel: 'error',
   });

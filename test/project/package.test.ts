@@ -176,6 +176,15 @@ test('the agents are bundled from the package, and run on nothing but Node', () 
   assert.match(stdout + stderr, /ENOENT.*machine\.json/);
 });
 
+test('dependencies are pinned to the tested versions, because the package has no lock file', () => {
+  const { packages } = JSON.parse(readFileSync(join(CHECKOUT, 'package-lock.json'), 'utf8')) as {
+    packages: Record<string, { version: string }>;
+  };
+  for (const [name, version] of Object.entries(project.dependencies)) {
+    assert.equal(version, packages[`node_modules/${name}`]?.version, name);
+  }
+});
+
 test('the lock file names no registry', () => {
   assert.doesNotMatch(readFileSync(join(CHECKOUT, 'package-lock.json'), 'utf8'), /"resolved":/);
 });
