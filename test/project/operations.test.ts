@@ -32,8 +32,7 @@ test('every operation is disturbed by the harness', () => {
 });
 
 test('every operation has a recorded history that ends well', () => {
-  const present = recordedHistories().filter(({ release }) => release === PRESENT);
-  const recorded = new Set(present.map(({ name }) => name));
+  const recorded = new Set(recordedHistories().map(({ name }) => name));
   assert.deepEqual(
     types.filter((type) => !recorded.has(`${type}-completed`)),
     [],

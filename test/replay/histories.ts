@@ -1,7 +1,7 @@
 import type { WorkflowHandle } from '@temporalio/client';
 import { defaultPayloadConverter } from '@temporalio/common';
 import protos from '@temporalio/proto';
-import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { TRACE_HEADER } from '../../domain/tracing.ts';
 
@@ -45,13 +45,6 @@ export const recordedHistories = (): Recorded[] =>
       };
     });
 
-/** What goes on for ever moves with each release: what any of them has recorded must replay, now and later. */
-const LASTING: readonly string[] = ['ZoneKeeper', 'ZoneWatch'];
-
-/** Histories that workers of this code may meet: operations stay with the release that they began with. */
-export const mustReplay = ({ release, type }: Recorded): boolean =>
-  release === PRESENT || LASTING.includes(type);
-
 /**
  * The same operation as it was half way: what a worker finds when it comes while the operation is open. It ends where the
  * server has asked for a workflow task that nobody has taken.
@@ -75,18 +68,21 @@ export function inTrace(recorded: Recorded): Recorded {
   return { ...recorded, history };
 }
 
+/** @throws {Error} if the version has been released: it has a heading in the changelog, or its samples are recorded */
+export function mustBeUnreleased(release: string = PRESENT): void {
+  const headings = readFileSync(join(root, 'CHANGELOG.md'), 'utf8').match(/^## \S+/gm) ?? [];
+  const hasSamples = existsSync(join(root, 'test/fixtures/releases', release));
+  if (hasSamples || headings.some((heading) => heading === `## ${release}`))
+    throw new Error(`Cannot record for ${release}: it has been released; raise the version in package.json`);
+}
+
 /**
  * Writes the history of an operation as `<name>.json`, one event a line, without what tells about the computer.
  *
  * @throws {Error} when this version has been released: what it has recorded stays as it is
  */
 export async function recordHistory(name: string, handle: WorkflowHandle): Promise<string> {
-  if (
-    new RegExp(`^## ${version.replaceAll('.', '\\.')}\\b`, 'm').test(
-      readFileSync(join(root, 'CHANGELOG.md'), 'utf8'),
-    )
-  )
-    throw new Error(`Cannot record for ${version}: it has been released; raise the version in package.json`);
+  mustBeUnreleased();
   const asText = { longs: String, enums: String, bytes: String };
   const plain = History.toObject(History.fromObject(await handle.fetchHistory()), asText);
   const { events } = withoutTraces(plain) as { events: unknown[] };

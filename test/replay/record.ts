@@ -5,6 +5,7 @@
  *     node test/replay/record.ts toys       toy operations and keepers only
  *     node test/replay/record.ts services   operations on services only, without machines
  */
+import { mustBeUnreleased } from './histories.ts';
 import { recordKeepers } from './keeper-scenes.ts';
 import { recordProduct } from './product-scenes.ts';
 import { recordServices } from './service-scenes.ts';
@@ -23,4 +24,5 @@ const parts: Readonly<Record<string, () => Promise<void>>> = {
   toys: recordFrame,
   services: recordServices,
 };
+mustBeUnreleased();
 await (parts[process.argv[2] ?? ''] ?? recordAll)();

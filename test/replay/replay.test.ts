@@ -4,12 +4,12 @@ import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
-import { halfOf, inTrace, mustReplay, PRESENT, recordedHistories, type Recorded } from './histories.ts';
+import { halfOf, inTrace, mustBeUnreleased, recordedHistories, type Recorded } from './histories.ts';
 import { secretsIn } from './secrets.ts';
 
 const recorded = recordedHistories();
-const toys = recorded.filter(({ type, release }) => type.startsWith('Toy') && release === PRESENT);
-const product = recorded.filter((one) => !one.type.startsWith('Toy') && mustReplay(one));
+const toys = recorded.filter(({ type }) => type.startsWith('Toy'));
+const product = recorded.filter(({ type }) => !type.startsWith('Toy'));
 
 before(() => {
   const filter = makeTelemetryFilterString({ core: 'ERROR', other: 'ERROR' });
@@ -42,16 +42,13 @@ function assertReplayed(
     histories.map(({ release, name }) => `${release}/${name}`).toSorted(),
   );
   const broken = [...errors].filter(([, error]) => error !== undefined);
-  assert.deepEqual(
-    broken,
-    [],
-    'operations that are open could not go on; patch the change, or record anew before a release',
-  );
+  assert.deepEqual(broken, [], 'operations that are open could not go on; put the change behind patched()');
 }
 
 test('recorded toy operations replay: every way to end, and those in between', async () => {
   const ends = ['done', 'approved', 'rolled-back', 'kept', 'waited', 'machine-failed', 'paused-and-aborted'];
-  assert.deepEqual(toys.map(({ name }) => name).toSorted(), ends.map((end) => `ToyZone-${end}`).toSorted());
+  const names = new Set(toys.map(({ name }) => name));
+  assert.deepEqual([...names].toSorted(), ends.map((end) => `ToyZone-${end}`).toSorted());
   assertReplayed(await replayed(await toyBundle(), toys), toys);
 });
 
@@ -81,6 +78,11 @@ test('a changed order of steps is noticed in every history that it could break, 
     for (const [name, error] of errors)
       assert.ok(error instanceof DeterminismViolationError, `${name}: ${error}`);
   }
+});
+
+test('the recorder refuses to record over a release', () => {
+  assert.throws(() => mustBeUnreleased('0.2.0'), /Cannot record for 0\.2\.0: it has been released/);
+  assert.doesNotThrow(() => mustBeUnreleased('0.2.999'));
 });
 
 test('no recorded history holds a secret', () => {
