@@ -9,7 +9,7 @@ import {
   S3ServiceException,
 } from '@aws-sdk/client-s3';
 import type { z } from 'zod';
-import { parseStored } from '../domain/stored.ts';
+import { readStored } from '../domain/stored.ts';
 import type { AwsClients } from './aws.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
@@ -77,7 +77,7 @@ export async function readDocument<S extends z.ZodType>(
   const text = await readText(aws, object.bucket, object.key);
   return text === undefined
     ? undefined
-    : parseStored(schema, JSON.parse(text), `${what} "${object.bucket}/${object.key}"`);
+    : readStored(schema, text, `${what} "${object.bucket}/${object.key}"`);
 }
 
 /** Deletes an object with all versions that were kept of it. */

@@ -2,7 +2,7 @@ import { Context } from '@temporalio/activity';
 import { bootTestResultSchema, type BootTestResult } from '../../domain/bake-result.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { endedText, lastWords } from '../../domain/reasons/ended.ts';
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { keepConsole, tailOf } from '../cloud/console.ts';
 import { readObject } from '../cloud/objects.ts';
@@ -23,7 +23,7 @@ export const bakeActs = (clients: Pick<Clients, 'ec2' | 's3'>) => ({
     const { bucket, key, instanceId, consoleKey } = said;
     const signal = Context.current().cancellationSignal;
     const object = await readObject(clients.s3, { bucket, key }, signal);
-    const result = object && parse(bootTestResultSchema, JSON.parse(object.text), `result "${key}"`);
+    const result = object && readStored(bootTestResultSchema, object.text, `result "${key}"`);
     if (result?.ok) return result;
     const printed = await keepConsole(clients, instanceId, { bucket, key: consoleKey }, signal);
     throw new ZonewrightError('MachineFailed', failureText(instanceId, result, printed), {

@@ -32,7 +32,9 @@ export const environmentActs = ({ s3 }: Pick<Clients, 's3'>) => ({
             `Cannot move the names of the environment: "${other.operation}" is moving them to zone "${other.zone}"`,
           );
       }
-      const record: EnvironmentRecord = { format: 1, ...note };
+      // The note replaces these three fields, also by leaving them out. Fields of a newer release stay.
+      const { promoted: _promoted, shares: _shares, promotion: _promotion, ...kept } = there?.record ?? {};
+      const record: EnvironmentRecord = { ...kept, format: 1, ...note };
       await writeSeen(s3, { bucket, key: ENVIRONMENT_KEY }, record, there?.etag);
     },
   ),

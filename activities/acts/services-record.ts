@@ -1,12 +1,13 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
+import { sha256Hex } from '../../domain/hash.ts';
 import { currentRecord, groundOf, movedServices, specsOf } from '../../domain/services/ground.ts';
 import {
   servicesRecordKey,
   type RecordedService,
   type ServicesRecord,
 } from '../../domain/services/record.ts';
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import {
   currentRevisions,
   revisionsKey,
@@ -59,6 +60,18 @@ export const servicesRecordActs = ({ s3 }: Pick<Clients, 's3'>) => ({
     },
   ),
 
+  /** Stores services under their hash, as the CLI does before it starts `ApplyServices`. */
+  'services.store': asActivity(
+    'store services',
+    async ({ bucket, text }: { readonly bucket: string; readonly text: string }): Promise<void> => {
+      await planStore(s3, bucket).write(
+        servicesKey(sha256Hex(text)),
+        text,
+        Context.current().cancellationSignal,
+      );
+    },
+  ),
+
   'services.note': asActivity(
     'write what a zone has',
     async ({ at, services, revisedBy, ...name }: ServicesNote) => {
@@ -83,14 +96,14 @@ async function noteRevision(
 ): Promise<void> {
   const key = { bucket, key: revisionsKey(zone, service) };
   const found = await readObject(s3, key, Context.current().cancellationSignal, MAX_REVISIONS_BYTES);
-  const stored = found && parse(revisionsSchema, JSON.parse(found.text), `revisions "${key.key}"`);
+  const stored = found && readStored(revisionsSchema, found.text, `revisions "${key.key}"`);
   const before = currentRevisions(zoneCreatedAt, stored);
   const revisions = withRevision(before, { spec, version, actor, reason, operation, at });
   if (revisions === before) return;
   await writeSeen(
     s3,
     key,
-    { format: 1, zoneCreatedAt, revisions: [...revisions] } satisfies Revisions,
+    { ...stored, format: 1, zoneCreatedAt, revisions: [...revisions] } satisfies Revisions,
     found?.etag,
   );
 }

@@ -4,7 +4,7 @@ import {
   environmentRecordSchema,
   type EnvironmentRecord,
 } from '../../domain/environment.ts';
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import { readObject } from './objects.ts';
 
 /** Where the names of the environment lead; `undefined` where nothing was ever promoted. */
@@ -15,6 +15,6 @@ export async function readEnvironment(
 ): Promise<{ readonly record: EnvironmentRecord; readonly etag: string } | undefined> {
   const object = await readObject(s3, { bucket, key: ENVIRONMENT_KEY }, signal);
   if (object === undefined) return undefined;
-  const record = parse(environmentRecordSchema, JSON.parse(object.text), `record "${ENVIRONMENT_KEY}"`);
+  const record = readStored(environmentRecordSchema, object.text, `record "${ENVIRONMENT_KEY}"`);
   return { record, etag: object.etag };
 }

@@ -9,7 +9,7 @@ import {
   type Lease,
 } from '../../domain/keeper/fence.ts';
 import { holdingSchema, isOpen, type Open } from '../../domain/keeper/leases.ts';
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import type { MustHold } from './leave.ts';
 import { readObject } from './objects.ts';
 
@@ -17,7 +17,7 @@ import { readObject } from './objects.ts';
 export type ReadFence = (zone: string, signal: AbortSignal) => Promise<Open | undefined>;
 
 const parseFence = (text: string, zone: string): Open =>
-  parse(holdingSchema, JSON.parse(text), `fence "${fenceKey(zone)}"`);
+  readStored(holdingSchema, text, `fence "${fenceKey(zone)}"`);
 
 export const fenceReader =
   (s3: S3Client, bucket: string): ReadFence =>

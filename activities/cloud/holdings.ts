@@ -2,7 +2,7 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { NotYet } from '../../domain/errors.ts';
 import { fenceKey } from '../../domain/keeper/fence.ts';
 import { holdingSchema, unheld, type Holding } from '../../domain/keeper/leases.ts';
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import { isAlreadyThere, isNotFound } from './cloud-errors.ts';
 import { deleteVersion, overSeen, putObject, readObject } from './objects.ts';
 
@@ -24,7 +24,7 @@ export async function readHolding(
   const key = fenceKey(zone);
   const object = await readObject(s3, { bucket, key }, signal);
   if (object === undefined) return { holding: unheld(zone), etag: undefined };
-  const holding = parse(holdingSchema, JSON.parse(object.text), `fence "${key}"`);
+  const holding = readStored(holdingSchema, object.text, `fence "${key}"`);
   return { holding, etag: object.etag, ...versionOf(object) };
 }
 
@@ -45,7 +45,7 @@ export async function writeHolding(
   signal: AbortSignal,
 ): Promise<Seen> {
   const name = { bucket, key: fenceKey(holding.zone) };
-  const put = putObject(s3, name, JSON.stringify(holding), overSeen(seen.etag), { signal });
+  const put = putObject(s3, name, JSON.stringify({ format: 1, ...holding }), overSeen(seen.etag), { signal });
   const written = await put.catch((error: unknown) => {
     if (!isAlreadyThere(error) && !isNotFound(error)) throw error;
     throw new NotYet(`"${name.key}" was written by somebody else in between`, 100, {});

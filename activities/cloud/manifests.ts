@@ -1,6 +1,6 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { parseStored } from '../../domain/stored.ts';
+import { readStored } from '../../domain/stored.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import { GROWING_BYTES, readObject, type ObjectName } from './objects.ts';
 
@@ -16,7 +16,7 @@ export async function readManifest(
 ): Promise<StoredManifest | undefined> {
   const object = await readObject(s3, name, signal, GROWING_BYTES);
   if (!object) return undefined;
-  const manifest = parseStored(zoneManifestSchema, JSON.parse(object.text), `manifest "${name.key}"`);
+  const manifest = readStored(zoneManifestSchema, object.text, `manifest "${name.key}"`);
   return { manifest, etag: object.etag };
 }
 

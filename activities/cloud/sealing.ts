@@ -8,7 +8,7 @@ import {
 } from '@aws-sdk/client-kms';
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import { parse } from '../../domain/parse.ts';
+import { parseStored } from '../../domain/stored.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import { SEALING_KEY } from '../../domain/store-keys.ts';
 import { isAlreadyThere, isNotFound } from './cloud-errors.ts';
@@ -59,7 +59,7 @@ export async function unseal(
   place: string,
   signal: AbortSignal,
 ): Promise<string> {
-  const parts = parse(sealedSchema, sealed, `the sealed text of "${place}"`);
+  const parts = parseStored(sealedSchema, sealed, `the sealed text of "${place}"`);
   const command = new DecryptCommand({
     CiphertextBlob: bytes.parse(parts.dataKey),
     EncryptionContext: { place },

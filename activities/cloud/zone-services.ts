@@ -1,6 +1,6 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { parse } from '../../domain/parse.ts';
-import { parseStored } from '../../domain/stored.ts';
+import { readStored } from '../../domain/stored.ts';
 import {
   servicesRecordKey,
   servicesRecordSchema,
@@ -30,7 +30,7 @@ export async function readZoneServices(s3: S3Client, { bucket, zone }: ServicesN
   const key = servicesRecordKey(zone);
   const found = await readObject(s3, { bucket, key }, signal, GROWING_BYTES);
   const stored: StoredServices | undefined = found && {
-    record: parseStored(servicesRecordSchema, JSON.parse(found.text), `record "${key}"`),
+    record: readStored(servicesRecordSchema, found.text, `record "${key}"`),
     etag: found.etag,
   };
   return { manifest, stored };

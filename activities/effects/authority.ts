@@ -1,4 +1,4 @@
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import {
   AUTHORITY_IDS,
   authorityProfile,
@@ -99,7 +99,7 @@ const refOf = (plan: Plan, pem: string): Ref => ({
 });
 
 const certificateIn = (text: string, plan: Plan): string =>
-  parse(sealedKeySchema, JSON.parse(text), authorityObjects(plan).sealedKey.key).certificate;
+  readStored(sealedKeySchema, text, authorityObjects(plan).sealedKey.key).certificate;
 
 function profileOf({ profile, zone }: Plan) {
   const known: readonly string[] = [...AUTHORITY_IDS, SERVICES_AUTHORITY];

@@ -5,7 +5,7 @@ import { createWriteStream } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { backupKeys, folderOf, snapshotRecordSchema, type SnapshotRecord } from '../../domain/etcd/backup.ts';
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import { cloudErrorCode, orAbsent } from '../cloud/cloud-errors.ts';
 import { readObject, type ObjectName } from '../cloud/objects.ts';
 import { amount, sayOften } from './progress.ts';
@@ -17,7 +17,7 @@ export async function readRecord(
   signal: AbortSignal,
 ): Promise<SnapshotRecord | undefined> {
   const object = await orUnlisted(s3, name, readObject(s3, name, signal), signal);
-  return object && parse(snapshotRecordSchema, JSON.parse(object.text), `"${name.bucket}/${name.key}"`);
+  return object && readStored(snapshotRecordSchema, object.text, `"${name.bucket}/${name.key}"`);
 }
 
 interface Fetch {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import { existingPair, type KeyPair } from './certificate.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { readObject, type ObjectName, type StoredObject } from '../cloud/objects.ts';
@@ -56,12 +56,7 @@ export async function openAuthority(
   const name = authorityObjects(place).sealedKey;
   const keyPem =
     sealedKey &&
-    (await unseal(
-      kms,
-      parse(sealedKeySchema, JSON.parse(sealedKey.text), name.key).key,
-      placeOf(name),
-      signal,
-    ));
+    (await unseal(kms, readStored(sealedKeySchema, sealedKey.text, name.key).key, placeOf(name), signal));
   const pair = existingPair(`authority "${place.prefix}/${place.profile}"`, certificate?.text, keyPem);
   if (pair) return pair;
   throw new ZonewrightError(

@@ -2,7 +2,7 @@
  * OAuth 2.0 clients of services. One is registered when the first machine needs it, by the worker that gives it its secrets, and
  * removed once no service has it: what the records of zones say is brought about, whichever operation wrote it.
  */
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import {
   metadataOf,
   REGISTRATIONS,
@@ -128,7 +128,7 @@ async function open(
   const found = await readObject(s3, name, signal);
   if (found === undefined) return undefined;
   const text = await unseal(kms, jsonOf(found.text, name), placeOf(name), signal);
-  return parse(registrationSchema, JSON.parse(text), `"${name.key}"`);
+  return readStored(registrationSchema, text, `"${name.key}"`);
 }
 
 /** What a registration is sealed for: elsewhere it does not open. */

@@ -1,9 +1,9 @@
 import { DecryptCommand } from '@aws-sdk/client-kms';
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import { secretKey, secretPlace, storedSecretSchema } from '../../domain/services/secret-versions.ts';
 import type { Secret, SecretValues } from '../../domain/services/secrets.ts';
 import type { Clients } from '../cloud/clients.ts';
-import { jsonOf, readObject } from '../cloud/objects.ts';
+import { readObject } from '../cloud/objects.ts';
 
 /** What somebody has set: the latest value, unless one is named. */
 export async function openSecret(
@@ -14,7 +14,7 @@ export async function openSecret(
 ): Promise<SecretValues[number] | undefined> {
   const object = { bucket, key: secretKey(name) };
   const found = await readObject(s3, object, signal);
-  const stored = found && parse(storedSecretSchema, jsonOf(found.text, object), `secret "${object.key}"`);
+  const stored = found && readStored(storedSecretSchema, found.text, `secret "${object.key}"`);
   const value = stored?.values.findLast(({ version }) => wanted === undefined || version === wanted);
   if (value === undefined) return undefined;
   const command = new DecryptCommand({

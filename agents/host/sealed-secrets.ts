@@ -4,6 +4,7 @@ import type { MachineFiles } from './files.ts';
 import { ensureKey, signingRequest } from './key-pairs.ts';
 import { openSealed } from './open-sealed.ts';
 import type { MachineStore } from './store.ts';
+import { readStored } from '../../domain/stored.ts';
 
 /** The key that secrets are sealed for: `.key` is added. */
 const KEY = '/var/lib/zonewright/secrets';
@@ -30,7 +31,7 @@ export class SealedSecrets {
     if (answer === undefined) return [];
     const key = await this.#key();
     try {
-      const sealed = sealedForMachineSchema.parse(JSON.parse(answer));
+      const sealed = readStored(sealedForMachineSchema, answer, 'the sealed secrets of a service');
       return secretValuesSchema.parse(JSON.parse(openSealed(sealed, secretsRequest(id), key)));
     } catch (error) {
       // It is asked for anew, as if there were none.

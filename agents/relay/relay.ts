@@ -4,7 +4,7 @@
  */
 import { sha256Hex } from '../../domain/hash.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
-import { parseStored } from '../../domain/stored.ts';
+import { readStored } from '../../domain/stored.ts';
 import { servicesAuthorityKey } from '../../domain/zone/access-steps.ts';
 import { hostKeys, invitationSchema, isHost } from '../../domain/hosts.ts';
 import { OWN_KEYS } from '../host/relayed-store.ts';
@@ -36,7 +36,7 @@ export async function relay(
   const text = isHost(id) ? await store.get(keys.invitation) : undefined;
   if (text === undefined)
     return [410, `${zone} expects no such host: its join has not begun or has failed, or it was removed`];
-  const invitation = parseStored(invitationSchema, JSON.parse(text), keys.invitation);
+  const invitation = readStored(invitationSchema, text, keys.invitation);
   if (from !== invitation.address) return [403, `it was invited at another address than ${from}`];
   if (key === 'claim') return claim(store, keys.claim, invitation, asked);
   if (sha256Hex(bearer) !== (await store.get(keys.claim))) return [403, 'that is not its secret'];

@@ -22,6 +22,7 @@ const noticed = z.object({
   to: z.record(z.string(), z.object({ attempts: z.number(), next: z.number() })),
 });
 export const outboxSchema = z.object({
+  format: z.literal(1).optional(),
   /** When notifications began: what had ended before is no news. */
   began: z.string(),
   lookedAt: z.string(),

@@ -10,6 +10,7 @@
  * The worker of a zone puts snapshots there and nothing else. Fields are added, never repurposed.
  */
 import { z } from 'zod';
+import { isDocument, storedFormat, type RawDocument } from '../stored.ts';
 
 export const backupsPrefix = (zone: string, storePrefix = ''): string =>
   `${storePrefix}zones/${zone}/backups/`;
@@ -85,7 +86,18 @@ export const snapshotRecordSchema = z.object({
   startedAt: z.iso.datetime(),
   endedAt: z.iso.datetime(),
 });
+storedFormat(snapshotRecordSchema, { migrations: [{ from: 1, migrate: withSingleHash }] });
 export type SnapshotRecord = z.output<typeof snapshotRecordSchema>;
+
+/**
+ * Release 0.1.0 measured keys and `hashes` at the nonce's revision, before and after the snapshot, and recorded no alarms.
+ * The last hash is the most compacted one. A proof compares it only with a hash at the same compaction revision.
+ */
+function withSingleHash(record: RawDocument): RawDocument {
+  const { hashes, nonce } = record;
+  if ('hash' in record || !Array.isArray(hashes) || !isDocument(nonce)) return record;
+  return { ...record, alarms: [], revision: nonce['revision'], hash: hashes.at(-1) };
+}
 
 const proofCheck = z.object({
   check: z.string(),
@@ -109,4 +121,13 @@ export const proofRecordSchema = z.object({
   startedAt: z.iso.datetime(),
   endedAt: z.iso.datetime(),
 });
+storedFormat(proofRecordSchema, { migrations: [{ from: 1, migrate: withPartialVerdict }] });
 export type ProofRecord = z.output<typeof proofRecordSchema>;
+
+/** Release 0.1.0 had no verdict "partly proven": it said "proven" even if it could not compare everything. */
+function withPartialVerdict(proof: RawDocument): RawDocument {
+  const { verdict, checks } = proof;
+  const isPartial =
+    Array.isArray(checks) && checks.some((check) => isDocument(check) && check['outcome'] === 'not compared');
+  return verdict === 'proven' && isPartial ? { ...proof, verdict: 'partly proven' } : proof;
+}

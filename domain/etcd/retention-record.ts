@@ -6,7 +6,7 @@
  */
 import { z } from 'zod';
 import { ZonewrightError } from '../errors.ts';
-import { parse } from '../parse.ts';
+import { readStored } from '../stored.ts';
 import { backupsPrefix } from './backup.ts';
 import type { BackupStore } from './catalogue.ts';
 import { retentionSchema, type Retention } from './retention.ts';
@@ -35,7 +35,7 @@ export async function readRetention(store: BackupStore, zone: string): Promise<R
 async function seenRetention(store: BackupStore, zone: string) {
   const key = retentionKey(zone);
   const object = await store.read(key);
-  const record = parse(retentionRecordSchema, object ? JSON.parse(object.text) : { format: 1 }, `"${key}"`);
+  const record = readStored(retentionRecordSchema, object?.text ?? '{}', `"${key}"`);
   return { key, record, etag: object?.etag };
 }
 

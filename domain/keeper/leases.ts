@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { isAdoption } from './epoch.ts';
 import { isSame, leaseSchema, turnSchema, type Fence, type Turn } from './fence.ts';
 import { conflict, scopeSchema } from './scope.ts';
+import { storedFormat, type RawDocument } from '../stored.ts';
 
 /** Somebody who works on a zone: an operation, and each of its children that works under the same lease. */
 const workerSchema = scopeSchema.extend({
@@ -49,6 +50,7 @@ export type AdmissionRequest = z.output<typeof requestSchema>;
  * nothing more is begun under it, and its services are free once its holder is no longer in the list.
  */
 export const holdingSchema = leaseSchema.extend({
+  format: z.literal(1).optional(),
   /** When it was given or let go, ISO 8601. */
   since: z.string(),
   /** When the zone was adopted last, ISO 8601: its epoch began then. */
@@ -60,7 +62,16 @@ export const holdingSchema = leaseSchema.extend({
   /** The one that it was given to, then its children. They stay until the zone is free. */
   holders: z.array(holderSchema),
 });
+storedFormat(holdingSchema, { migrations: [{ from: 1, migrate: withHolders }] });
 export type Holding = z.output<typeof holdingSchema>;
+
+/**
+ * Release 0.1.0 stored only the last lease, and did not clear it when it ended. With no holders, the next `keeper.settle`
+ * raises the number, which also fences off an operation of 0.1.0 that still runs.
+ */
+function withHolders(fence: RawDocument): RawDocument {
+  return 'holders' in fence || 'since' in fence ? fence : { ...fence, since: '', holders: [] };
+}
 
 export const keeperId = (zone: string): string => `keeper-${zone}`;
 

@@ -7,6 +7,7 @@ import { isSame } from '../same.ts';
 import { secret, type Secret } from './secrets.ts';
 import { serviceSchema } from './service.ts';
 import type { ServiceDefinition } from './shape.ts';
+import { storedFormat } from '../stored.ts';
 
 /** Instances of one version that were started together: numbers `first` to `first + count - 1`. */
 export const generationSchema = z.object({
@@ -74,6 +75,7 @@ export const servicesRecordSchema = z.object({
   updatedAt: z.iso.datetime(),
   services: z.record(z.string(), recordedSchema),
 });
+storedFormat(servicesRecordSchema, { userInput: [serviceSchema, credential, secret] });
 export type ServicesRecord = z.output<typeof servicesRecordSchema>;
 
 export const servicesRecordKey = (zone: string, storePrefix = ''): string =>

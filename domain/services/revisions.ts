@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { isSame } from '../same.ts';
 import { serviceSchema } from './service.ts';
+import { storedFormat } from '../stored.ts';
 
 const revisionSchema = z.object({
   revision: z.number().int().min(1),
@@ -23,6 +24,7 @@ export const revisionsSchema = z.object({
   /** The oldest first. */
   revisions: z.array(revisionSchema),
 });
+storedFormat(revisionsSchema, { userInput: [serviceSchema] });
 export type Revisions = z.output<typeof revisionsSchema>;
 
 export const revisionsKey = (zone: string, service: string): string =>

@@ -53,6 +53,7 @@ export const withValue = (
 ): StoredSecret => {
   const values = [...(stored?.values ?? []), value];
   return {
+    ...stored,
     format: 1,
     values: values.filter(({ version }, at) => at >= values.length - KEPT || inUse.has(version)),
   };

@@ -7,6 +7,7 @@ import { zoneFactsSchema, type ZoneFacts } from './facts.ts';
 import { goesAlong } from './goes-along.ts';
 import type { ZonePlan } from './plan.ts';
 import { existingZoneSpecSchema, type ZoneSpec } from './spec.ts';
+import { storedFormat } from '../stored.ts';
 
 /**
  * One thing that a zone is made of, and who made it: enough to describe and to unmake it without the plan. It is written
@@ -61,6 +62,7 @@ export const zoneManifestSchema = z.object({
   /** Steps whose things outlive the zone. */
   shared: z.array(z.string()),
 });
+storedFormat(zoneManifestSchema, { userInput: [existingZoneSpecSchema] });
 export type ZoneManifest = z.output<typeof zoneManifestSchema>;
 
 export const manifestKey = (zone: string, storePrefix = ''): string =>
