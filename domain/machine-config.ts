@@ -1,10 +1,9 @@
 import { z } from 'zod';
 import { AGENTS } from './agents.ts';
 import type { Agents, AgentSettings } from './machines/agent.ts';
-import { parse } from './parse.ts';
-import { AUTHORITY_IDS, SERVICES_AUTHORITY } from './pki/authorities.ts';
+import { SERVICES_AUTHORITY, type AuthorityId } from './pki/authorities.ts';
 import { ROLES } from './pki/facts.ts';
-import { parseStored } from './stored.ts';
+import { parseStored, readStored } from './stored.ts';
 
 /** Where user data puts the machine's configuration. */
 export const MACHINE_CONFIG_PATH = '/etc/zonewright/machine.json';
@@ -89,7 +88,7 @@ export type MachineConfigInput = z.input<typeof machineConfigSchema>;
 
 /** @param text of the file `MACHINE_CONFIG_PATH`, which a newer release may have written */
 export const parseMachineConfig = (text: string): MachineConfig =>
-  parseStored(machineConfigSchema, JSON.parse(text), MACHINE_CONFIG_PATH);
+  readStored(machineConfigSchema, text, MACHINE_CONFIG_PATH);
 
 /** Whether the zone's file has asked for what this is about. */
 export const isTold = (config: MachineConfig, { key }: Pick<AgentSettings, 'key'>): boolean =>
@@ -97,7 +96,11 @@ export const isTold = (config: MachineConfig, { key }: Pick<AgentSettings, 'key'
 
 /** What this machine's configuration says to one of its agents. @throws {InvalidInput} when that is nothing */
 export const settingsIn = <S extends z.ZodType>(config: MachineConfig, { key, schema }: AgentSettings<S>) =>
-  parse(schema, (config as Readonly<Record<string, unknown>>)[key], `"${key}" of ${MACHINE_CONFIG_PATH}`);
+  parseStored(
+    schema,
+    (config as Readonly<Record<string, unknown>>)[key],
+    `"${key}" of ${MACHINE_CONFIG_PATH}`,
+  );
 
 /** Metadata of the snapshot that a member begins with: what is added to all revisions. */
 export const BUMP_METADATA = 'bump-revision';
@@ -134,19 +137,28 @@ export const sealedForMachineSchema = z.strictObject({
 });
 export type SealedForMachine = z.infer<typeof sealedForMachineSchema>;
 
-/** What is put back for a machine: its certificates by profile, and those of the authorities. No open keys. */
+/**
+ * What is put back for a machine: its certificates by profile, and those of the authorities. No open keys.
+ * Agents of 0.1.0 and 0.2.0 refuse unknown keys here, `format` included, so a new key may go only to machines that ask for it.
+ */
 export const machineCertificatesSchema = z.strictObject({
   certificates: z.record(z.string(), z.string()),
   authorities: z.strictObject({
-    ...(Object.fromEntries(AUTHORITY_IDS.map((id) => [id, z.string()])) as Record<
-      (typeof AUTHORITY_IDS)[number],
-      z.ZodString
-    >),
+    kubernetes: z.string(),
+    etcd: z.string(),
+    'front-proxy': z.string(),
+    discovery: z.string(),
+    /** Both come with `ssh`. */
+    'ssh-hosts': z.string().optional(),
+    'ssh-people': z.string().optional(),
     /** With certificates of it. */
     [SERVICES_AUTHORITY]: z.string().optional(),
-  }),
-  /** What sshd needs beside the machine's own certificate, as lines of OpenSSH: that certificate in its form, and who signs people's. */
-  ssh: z.strictObject({ certificate: z.string(), people: z.string() }),
+  } satisfies Record<AuthorityId, z.ZodType>),
+  /**
+   * What sshd needs beside the machine's own certificate, as lines of OpenSSH: that certificate in its form, and who signs people's.
+   * Absent for machines of 0.1.0, which ask for no SSH certificate.
+   */
+  ssh: z.strictObject({ certificate: z.string(), people: z.string() }).optional(),
   /** For directors: the private key that signs service account tokens. */
   serviceAccountKey: sealedForMachineSchema.optional(),
 });

@@ -1,5 +1,5 @@
 import { machineCertificatesSchema, type MachineCertificates } from '../../domain/machine-config.ts';
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { mayChange } from '../cloud/leave.ts';
@@ -9,7 +9,7 @@ import { objectsInScope } from '../cloud/owned-objects.ts';
 import { differences, leftoverOf } from '../cloud/tags.ts';
 import type { Effect, EffectSettings } from '../frame/effect-types.ts';
 import { parseCertificate } from '../pki/certificate.ts';
-import { keysOf, profilesOf, requestsOf, signAll } from '../pki/machine-document.ts';
+import { existingRequests, keysOf, profilesOf, requestsOf, signAll } from '../pki/machine-document.ts';
 import { mustBeMachine } from '../pki/machine.ts';
 import type { StoreSettings } from './store-document.ts';
 
@@ -27,16 +27,19 @@ export const machineCertificatesEffect = (
   async describe(plan, { owner, signal }) {
     const object = await readObject(clients.s3, resultName(plan), signal);
     if (!object) return [];
-    const document = parse(machineCertificatesSchema, JSON.parse(object.text), resultName(plan).key);
+    const document = readStored(machineCertificatesSchema, object.text, resultName(plan).key);
     const planned = profilesOf(plan).map(({ id }) => id);
     // Beside them are those of services, which come and go.
     const own = Object.keys(document.certificates).filter((id) => planned.includes(id));
+    // A machine with an older image has asked for fewer.
+    const asked = own.length < planned.length ? await existingRequests(clients, plan, [], signal) : [];
+    const expected = asked.length > 0 ? asked.map(({ profile }) => profile.id) : planned;
     return [
       {
         ref: refOf(plan, document),
         owned: ownsObject(owner, object),
         attempt: attemptOfObject(object),
-        mismatch: differences({ certificates: [own, planned] }),
+        mismatch: differences({ certificates: [own.toSorted(), expected.toSorted()] }),
       },
     ];
   },

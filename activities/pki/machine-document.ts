@@ -1,11 +1,6 @@
 /** What is put back for a machine that asked: its certificates, and what belongs to them. */
 import { machineKeys, type MachineCertificates } from '../../domain/machine-config.ts';
-import {
-  AUTHORITY_IDS,
-  SERVICE_ACCOUNT_KEY,
-  SSH_HOST,
-  type AuthorityId,
-} from '../../domain/pki/authorities.ts';
+import { SERVICE_ACCOUNT_KEY, SSH_HOST, type AuthorityId } from '../../domain/pki/authorities.ts';
 import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
 import { DAY } from '../../domain/durations.ts';
 import { parse } from '../../domain/parse.ts';
@@ -31,15 +26,29 @@ export const keysOf = ({ roleId, instanceId, storePrefix }: Plan) =>
 export const profilesOf = (plan: Plan): readonly CertificateProfile[] =>
   certificateProfiles(parse(machineFactsSchema, plan.facts, `the facts of machine "${plan.instanceId}"`));
 
-/** What the machine of a plan asks for, once all of it is there; and what it asks for of `more`. */
+/** The first requests of a new machine. @throws {NotYet} until there is one for every profile of its role */
 export const requestsOf = (
   { s3 }: Pick<Clients, 's3'>,
   plan: Plan,
   waiting: Parameters<typeof readRequests>[3],
-  more?: readonly CertificateProfile[],
 ): Promise<readonly MachineRequest[]> => {
   const { bucket, instanceId } = plan;
-  return readRequests(s3, { bucket, instanceId, keys: keysOf(plan) }, profilesOf(plan), waiting, more);
+  return readRequests(s3, { bucket, instanceId, keys: keysOf(plan) }, profilesOf(plan), waiting);
+};
+
+/**
+ * The requests that a machine has made so far, for profiles of its role and of its services. Other requests are ignored. A
+ * machine with an older image knows fewer profiles than this release, so none is required.
+ */
+export const existingRequests = (
+  { s3 }: Pick<Clients, 's3'>,
+  plan: Plan,
+  ofServices: readonly CertificateProfile[],
+  signal: AbortSignal,
+): Promise<readonly MachineRequest[]> => {
+  const { bucket, instanceId } = plan;
+  const allowed = [...profilesOf(plan), ...ofServices];
+  return readRequests(s3, { bucket, instanceId, keys: keysOf(plan) }, [], { pollMs: 0, signal }, allowed);
 };
 
 /** Signs requests of a machine that was looked at; the same requests give the same certificates. */
@@ -60,7 +69,7 @@ export async function signAll(
     authorities: Object.fromEntries(
       Object.entries(authorities).map(([id, { certificatePem }]) => [id, certificatePem]),
     ) as MachineCertificates['authorities'],
-    ssh: sshOf(requests, authorities),
+    ...sshOf(requests, authorities),
     ...(await serviceAccountKey(clients, plan, requests, signal)),
   };
 }
@@ -69,9 +78,9 @@ export async function signAll(
 function sshOf(
   requests: readonly MachineRequest[],
   authorities: Readonly<Record<AuthorityId, KeyPair>>,
-): MachineCertificates['ssh'] {
+): Pick<MachineCertificates, 'ssh'> {
   const request = requests.find(({ profile }) => profile.id === SSH_HOST.id);
-  if (request === undefined) throw new RangeError(`Cannot sign "${SSH_HOST.id}": nobody asked for it`);
+  if (request === undefined) return {};
   const { profile, csr } = request;
   const from = beginningOf(csr.modifiedAt);
   const contents = {
@@ -83,8 +92,10 @@ function sshOf(
     to: new Date(from.getTime() + profile.lifetimeDays * DAY),
   } as const;
   return {
-    certificate: signSshCertificate(contents, authorities['ssh-hosts']),
-    people: sshPublicKey(authorities['ssh-people'].certificatePem),
+    ssh: {
+      certificate: signSshCertificate(contents, authorities['ssh-hosts']),
+      people: sshPublicKey(authorities['ssh-people'].certificatePem),
+    },
   };
 }
 
@@ -103,14 +114,21 @@ async function serviceAccountKey(
   return { serviceAccountKey: sealForMachine(request.csr.text, id, keyPem) };
 }
 
-/** Those that every machine is told of, and those that sign for this one. */
+/** Every release's agents expect these. Never add one: agents of 0.1.0 and 0.2.0 refuse an authority that they do not know. */
+const ALWAYS_SENT: readonly AuthorityId[] = ['kubernetes', 'etcd', 'front-proxy', 'discovery'];
+
+/** The authorities that a machine needs along with a certificate. */
+const authoritiesFor = ({ id, authority }: CertificateProfile): readonly AuthorityId[] =>
+  id === SSH_HOST.id ? [authority, 'ssh-hosts', 'ssh-people'] : [authority];
+
+/** Those that every machine is told of, and those that its requests need. */
 async function openAuthorities(
   clients: Keys,
   plan: Plan,
   requests: readonly MachineRequest[],
   signal: AbortSignal,
 ): Promise<Record<AuthorityId, KeyPair>> {
-  const ids = new Set([...AUTHORITY_IDS, ...requests.map(({ profile }) => profile.authority)]);
+  const ids = new Set([...ALWAYS_SENT, ...requests.flatMap(({ profile }) => authoritiesFor(profile))]);
   const pairs = await Promise.all(
     [...ids].map(async (profile) => {
       const place = { bucket: plan.bucket, prefix: plan.authorities, profile };

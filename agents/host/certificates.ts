@@ -7,6 +7,7 @@ import { CERTIFICATE_LATE, lateAt, LEFT_METRICS } from '../../domain/machines/mo
 import type { MachineFiles } from './files.ts';
 import { certificateFits, ensureKey, renewalOf, signingRequest } from './key-pairs.ts';
 import type { MachineStore } from './store.ts';
+import { readStored } from '../../domain/stored.ts';
 
 /** A certificate that the machine lacks, and the key it shall be of. */
 export interface Missing {
@@ -56,7 +57,9 @@ export function stillMissing(
 
 export async function readCertificates(store: MachineStore): Promise<MachineCertificates | undefined> {
   const text = await store.get(store.keys.certificates);
-  return text === undefined ? undefined : machineCertificatesSchema.parse(JSON.parse(text));
+  return text === undefined
+    ? undefined
+    : readStored(machineCertificatesSchema, text, `"${store.keys.certificates}"`);
 }
 
 /**

@@ -44,9 +44,10 @@ export function installCertificates(
   document: MachineCertificates,
   missing: readonly Missing[],
 ): Renewed {
-  const authorities = authorityProfiles(domain).map(({ id, path }) =>
-    files.write({ path, text: document.authorities[id] }),
-  );
+  const authorities = authorityProfiles(domain).map(({ id, path }) => {
+    const text = document.authorities[id];
+    return text !== undefined && files.write({ path, text });
+  });
   const certificates = missing.map(({ profile }) =>
     files.write({
       path: `${profile.path}.crt`,
@@ -54,8 +55,10 @@ export function installCertificates(
       owner: profile.owner,
     }),
   );
-  files.write({ path: SSH_HOST.certificate, text: `${document.ssh.certificate}\n` });
-  files.write({ path: SSH_HOST.people, text: `${document.ssh.people}\n` });
+  if (document.ssh !== undefined) {
+    files.write({ path: SSH_HOST.certificate, text: `${document.ssh.certificate}\n` });
+    files.write({ path: SSH_HOST.people, text: `${document.ssh.people}\n` });
+  }
   if (authorities.includes(true)) return 'authorities';
   return certificates.includes(true) ? 'certificates' : 'nothing';
 }
