@@ -78,7 +78,8 @@ export const revivalActs = (
         await temporal.workflow.start(WATCH_TYPE, watchOptions(watch));
       }
       const schedules: string[] = [];
-      for (const kept of await readSchedules(s3, bucket, [zone, environment], signal)) {
+      const warn = ({ message }: Error): void => Context.current().log.warn(message);
+      for (const kept of await readSchedules(s3, bucket, [zone, environment], signal, warn)) {
         await mayChange('CreateSchedule');
         try {
           await temporal.schedule.create(scheduleOptions(kept));

@@ -4,9 +4,9 @@ import pMap from 'p-map';
 import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import { allPages } from '../../domain/pages.ts';
 import { keptScheduleSchema, SCHEDULES_FOLDER, type KeptSchedule } from '../../domain/schedules.ts';
-import { parseStored } from '../../domain/stored.ts';
+import { readStored, skipUnreadable, type OnUnreadable } from '../../domain/stored.ts';
 import { keptWatchSchema, watchKey, type KeptWatch } from '../../domain/zone/watch.ts';
-import { jsonOf, readObject } from './objects.ts';
+import { readObject, type ObjectName } from './objects.ts';
 
 /** With what a zone is watched; undefined where nobody watches it. */
 export async function readWatch(
@@ -17,7 +17,7 @@ export async function readWatch(
 ): Promise<KeptWatch | undefined> {
   const name = { bucket, key: watchKey(zone) };
   const object = await readObject(s3, name, signal);
-  return object && parseStored(keptWatchSchema, jsonOf(object.text, name), `watch "${name.key}"`);
+  return object && readStored(keptWatchSchema, object.text, `watch "${name.key}"`);
 }
 
 /** Schedules that are about one of these, in the order of their ids. @param about zones and environments */
@@ -26,6 +26,7 @@ export async function readSchedules(
   bucket: string,
   about: readonly string[],
   signal: AbortSignal,
+  onUnreadable: OnUnreadable,
 ): Promise<KeptSchedule[]> {
   const keys = await allPages<string>(async (ContinuationToken) => {
     const command = new ListObjectsV2Command({
@@ -38,16 +39,19 @@ export async function readSchedules(
   const all = await pMap(
     keys,
     async (key) => {
-      const object = await readObject(s3, { bucket, key }, signal);
-      if (object === undefined) return [];
-      const schedule = parseStored(
-        keptScheduleSchema,
-        jsonOf(object.text, { bucket, key }),
-        `schedule "${key}"`,
-      );
-      return about.includes(schedule.zone) ? [schedule] : [];
+      const schedule = await skipUnreadable(readSchedule(s3, { bucket, key }, signal), onUnreadable);
+      return schedule !== undefined && about.includes(schedule.zone) ? [schedule] : [];
     },
     SOME_AT_ONCE,
   );
   return all.flat().toSorted((a, b) => a.id.localeCompare(b.id));
+}
+
+async function readSchedule(
+  s3: S3Client,
+  name: ObjectName,
+  signal: AbortSignal,
+): Promise<KeptSchedule | undefined> {
+  const object = await readObject(s3, name, signal);
+  return object && readStored(keptScheduleSchema, object.text, `schedule "${name.key}"`);
 }

@@ -29,15 +29,16 @@ export const adoptionLooks = (
     async ({ zone, environment, remove }: ZoneToAdopt): Promise<AdoptionPlan> => {
       const signal = Context.current().cancellationSignal;
       const wanted = { scope: { zone, environment }, kinds: LISTED_KINDS as Kind[] };
+      const unreadable: string[] = [];
       const [{ manifest }, { holding }, items, watch, schedules] = await Promise.all([
         mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal),
         readHolding(s3, bucket, zone, signal),
         findLeftovers(effects, wanted, signal),
         readWatch(s3, bucket, zone, signal),
-        readSchedules(s3, bucket, [zone, environment], signal),
+        readSchedules(s3, bucket, [zone, environment], signal, ({ message }) => unreadable.push(message)),
       ]);
       const listed = items.map((item) => leftOf(item));
-      return planAdoption({ manifest, holding, listed, watch, schedules }, remove);
+      return planAdoption({ manifest, holding, listed, watch, schedules, unreadable }, remove);
     },
   ),
 });

@@ -1,6 +1,7 @@
 /** `zonewright secret`: values that services find as files, and that nobody else reads. */
 import type { Command } from 'commander';
 import { table, verb, type Output } from '../terminal/output.ts';
+import { warnUnreadable } from '../unreadable.ts';
 
 const NAME = 'e.g. database-password; "secrets" of a service names it';
 
@@ -49,8 +50,8 @@ async function list(output: Output): Promise<void> {
   const { usersOfSecrets } = await import('../secrets/users.ts');
   const context = loadContext();
   const [stored, users] = [
-    await readSecrets(context, await secretNames(context)),
-    await usersOfSecrets(context),
+    await readSecrets(context, await secretNames(context), warnUnreadable),
+    await usersOfSecrets(context, warnUnreadable),
   ];
   const secrets = Object.entries(stored).map(([name, { values }]) => ({
     name,

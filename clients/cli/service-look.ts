@@ -8,6 +8,7 @@ import type { ExitCode } from '../../connections/errors.ts';
 import { addServiceLogs } from './logs.ts';
 import { table, verb } from '../terminal/output.ts';
 import type { Output } from '../terminal/output.ts';
+import { warnUnreadable } from '../unreadable.ts';
 
 export function addServiceLooks(service: Command): void {
   service
@@ -79,7 +80,8 @@ async function list(output: Output, zone: string | undefined): Promise<void> {
   const { loadContext } = await import('../../connections/contexts.ts');
   const { readGround, readGrounds } = await import('../services/ground.ts');
   const context = loadContext();
-  const grounds = zone === undefined ? await readGrounds(context) : [await readGround(context, zone)];
+  const grounds =
+    zone === undefined ? await readGrounds(context, warnUnreadable) : [await readGround(context, zone)];
   const services = grounds.flatMap((ground) =>
     Object.entries(ground.recorded).map(([name, recorded]) => summary(ground, name, recorded)),
   );

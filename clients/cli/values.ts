@@ -15,7 +15,10 @@ const VALUES: Readonly<Record<string, (given: Given) => Promise<readonly string[
     const { loadContext } = await import('../../connections/contexts.ts');
     const { listManifests } = await import('../zones/manifests.ts');
     const context = loadContext();
-    const manifests = await withAws(context, (aws) => listManifests(aws, context.store.bucket));
+    // A warning would garble the shell's completion.
+    const manifests = await withAws(context, (aws) =>
+      listManifests(aws, context.store.bucket, () => undefined),
+    );
     return manifests.filter(({ state }) => state !== 'destroyed').map(({ zone }) => zone);
   },
   node: async ({ zone = '' }) => {

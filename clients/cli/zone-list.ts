@@ -1,5 +1,6 @@
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { table, type Output } from '../terminal/output.ts';
+import { warnUnreadable } from '../unreadable.ts';
 
 export async function listZones(output: Output, { all }: { all?: boolean }): Promise<void> {
   const { loadContext } = await import('../../connections/contexts.ts');
@@ -9,7 +10,7 @@ export async function listZones(output: Output, { all }: { all?: boolean }): Pro
   const context = loadContext();
   const { bucket } = context.store;
   const [manifests, record] = await withAws(context, (aws) =>
-    Promise.all([listManifests(aws, bucket), readEnvironment(aws, bucket)]),
+    Promise.all([listManifests(aws, bucket, warnUnreadable), readEnvironment(aws, bucket)]),
   );
   const zones = manifests
     .filter(({ state }) => all === true || state !== 'destroyed')

@@ -7,7 +7,7 @@ import type { Session } from '../../connections/session.ts';
 import { readSeen, writeOver } from '../../connections/zone-store.ts';
 import { cut } from '../../domain/cut.ts';
 import { MINUTE } from '../../domain/durations.ts';
-import { parse } from '../../domain/parse.ts';
+import { readStored } from '../../domain/stored.ts';
 import { reasonOf } from '../../domain/reasons/failure.ts';
 import { listOperations } from '../operations/operations.ts';
 import { endOf } from '../operations/outcome.ts';
@@ -63,7 +63,7 @@ export class Notifier {
     for (const one of fresh) note(outbox, one.key, await this.#notificationOf(one, at), receivers);
     const letters = take(outbox, receivers, now);
     if (seen !== undefined && JSON.stringify(outbox.events) === before) return;
-    const text = JSON.stringify({ ...outbox, lookedAt: at });
+    const text = JSON.stringify({ format: 1, ...outbox, lookedAt: at });
     // Where another process was quicker, it tells what there is to tell.
     if (!(await writeOver(aws, this.#place, text, seen?.etag))) return;
     const settled = await Promise.all(letters.map(async (one) => ((await this.#tell(one)) ? [one] : [])));
@@ -85,7 +85,9 @@ export class Notifier {
 
   async #unserved(): Promise<Happening[]> {
     const { session, aws } = this.#options;
-    const manifests = await listManifests(aws, session.context.store.bucket);
+    const manifests = await listManifests(aws, session.context.store.bucket, ({ message }) =>
+      this.#options.log(message),
+    );
     const zones = manifests.filter(({ state }) => state === 'active').map(({ zone }) => zone);
     return (await lookAtQueues(session.client, zones)).flatMap((one) => ofQueue(one) ?? []);
   }
@@ -133,9 +135,7 @@ export class Notifier {
   async #read(): Promise<{ readonly outbox: Outbox; readonly etag: string } | undefined> {
     const { bucket, key } = this.#place;
     const seen = await readSeen(this.#options.aws, bucket, key);
-    return (
-      seen && { outbox: parse(outboxSchema, JSON.parse(seen.text), `"${bucket}/${key}"`), etag: seen.etag }
-    );
+    return seen && { outbox: readStored(outboxSchema, seen.text, `"${bucket}/${key}"`), etag: seen.etag };
   }
 
   get #place() {

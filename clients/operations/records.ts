@@ -5,8 +5,10 @@ import type { AwsClients } from '../../connections/aws.ts';
 import { listObjects, readDocument } from '../../connections/zone-store.ts';
 import { partsOf } from './describe.ts';
 import type { OperationSummary } from './operations.ts';
+import { skipUnreadable } from '../../domain/stored.ts';
+import { warnUnreadable } from '../unreadable.ts';
 
-const recordSchema = z.looseObject({
+export const recordSchema = z.looseObject({
   /** Workflow id and the last eight characters of its first run's id. */
   operation: z.string(),
   workflowId: z.string(),
@@ -58,11 +60,15 @@ export async function* records(
     if (except?.has(operation) !== true && (latest.get(operation)?.at ?? 0) < at)
       latest.set(operation, { key, at });
   }
+  // A caller that asks for one operation must not get an older run in place of an unreadable record.
+  const onUnreadable = name === undefined ? warnUnreadable : undefined;
   const newest = [...latest.values()].toSorted((a, b) => b.at - a.at);
   for (let at = 0; at < newest.length; at += TOGETHER) {
     const some = newest.slice(at, at + TOGETHER);
     const read = await Promise.all(
-      some.map(({ key }) => readDocument(aws, { bucket, key }, recordSchema, 'record')),
+      some.map(({ key }) =>
+        skipUnreadable(readDocument(aws, { bucket, key }, recordSchema, 'record'), onUnreadable),
+      ),
     );
     // Other ids may begin with this one and a dot.
     for (const one of read) if (one && (name === undefined || one.workflowId === workflowId)) yield one;

@@ -47,6 +47,7 @@ function planText(found: AdoptionPlan): string {
       ({ id, type, everyMs, paused }) =>
         `scheduled again: ${id} (${type} every ${duration(everyMs)}${paused ? ', paused' : ''})`,
     ),
+    ...(found.unreadable ?? []).map((error) => `not scheduled again: ${error}`),
   ].join('\n');
 }
 

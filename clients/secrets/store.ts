@@ -12,7 +12,7 @@ import {
   readSeen,
   writeOver,
 } from '../../connections/zone-store.ts';
-import { parse } from '../../domain/parse.ts';
+import { readStored, skipUnreadable, type OnUnreadable } from '../../domain/stored.ts';
 import { secretsOf } from '../../domain/services/record.ts';
 import {
   SECRETS_FOLDER,
@@ -38,11 +38,13 @@ export const secretNames = (context: ZonewrightContext): Promise<string[]> =>
 export const readSecrets = (
   context: ZonewrightContext,
   names: readonly string[],
+  onUnreadable?: OnUnreadable,
 ): Promise<Readonly<Record<string, StoredSecret>>> =>
   withAws(context, async (aws) => {
     const { bucket } = context.store;
     const read = async (name: string) => {
-      const stored = await readDocument(aws, { bucket, key: secretKey(name) }, storedSecretSchema, 'secret');
+      const reading = readDocument(aws, { bucket, key: secretKey(name) }, storedSecretSchema, 'secret');
+      const stored = await skipUnreadable(reading, onUnreadable);
       return stored === undefined ? [] : [[name, stored] as const];
     };
     return Object.fromEntries((await pMap(names, read, SOME_AT_ONCE)).flat());
@@ -76,7 +78,7 @@ export const setSecret = (
     const set = { version: randomBytes(6).toString('hex'), setAt: new Date().toISOString(), setBy };
     for (;;) {
       const seen = await readSeen(aws, object.bucket, object.key);
-      const before = seen && parse(storedSecretSchema, JSON.parse(seen.text), `secret "${object.key}"`);
+      const before = seen && readStored(storedSecretSchema, seen.text, `secret "${object.key}"`);
       const inUse = await versionsInUse(context, name);
       const next = JSON.stringify(withValue(before, { ...set, sealed }, inUse));
       // Somebody else may have set it meanwhile: theirs is kept as well.

@@ -5,12 +5,14 @@ import { nearestWord } from '../../domain/spelling.ts';
 import { signInSecret } from '../../domain/zone/sign-in.ts';
 import { readGrounds } from '../services/ground.ts';
 import { secretNames } from './store.ts';
+import type { OnUnreadable } from '../../domain/stored.ts';
 
 /** Services of active zones, and routers, by the secrets that they were given: `web of zone03`. */
 export async function usersOfSecrets(
   context: ZonewrightContext,
+  onUnreadable?: OnUnreadable,
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  const uses = (await readGrounds(context)).flatMap(({ zone, hasSignIn, recorded }) => [
+  const uses = (await readGrounds(context, onUnreadable)).flatMap(({ zone, hasSignIn, recorded }) => [
     ...(hasSignIn ? [{ name: signInSecret(zone), user: `the router of ${zone}` }] : []),
     ...Object.entries(recorded).flatMap(([service, one]) =>
       [...new Set(secretsOf(one).map(({ name }) => name))].map((name) => ({

@@ -8,7 +8,8 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readDocument } from '../../connections/zone-store.ts';
-import { listManifests } from '../zones/manifests.ts';
+import { listManifests, listManifestsFor } from '../zones/manifests.ts';
+import { skipUnreadable, type OnUnreadable } from '../../domain/stored.ts';
 
 /**
  * @param zone name or domain; the only active zone without it
@@ -20,16 +21,27 @@ export async function readGround(
 ): Promise<ServicesGround> {
   return withAws(context, async (aws) => {
     const { bucket } = context.store;
-    return readGroundIn(aws, bucket, pick(await listManifests(aws, bucket), zone));
+    const manifests = await (zone === undefined
+      ? listManifests(aws, bucket)
+      : listManifestsFor(aws, bucket, zone));
+    return readGroundIn(aws, bucket, pick(manifests, zone));
   });
 }
 
-/** Grounds of all active zones. */
-export const readGrounds = (context: ZonewrightContext): Promise<ServicesGround[]> =>
+/** Grounds of all active zones. @param onUnreadable see `listManifests` */
+export const readGrounds = (
+  context: ZonewrightContext,
+  onUnreadable?: OnUnreadable,
+): Promise<ServicesGround[]> =>
   withAws(context, async (aws) => {
     const { bucket } = context.store;
-    const manifests = (await listManifests(aws, bucket)).filter(({ state }) => state === 'active');
-    return Promise.all(manifests.map((manifest) => readGroundIn(aws, bucket, manifest)));
+    const manifests = (await listManifests(aws, bucket, onUnreadable)).filter(
+      ({ state }) => state === 'active',
+    );
+    const grounds = await Promise.all(
+      manifests.map((manifest) => skipUnreadable(readGroundIn(aws, bucket, manifest), onUnreadable)),
+    );
+    return grounds.filter((ground) => ground !== undefined);
   });
 
 /** The ground of a zone whose manifest was read already. */

@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { parse } from '../parse.ts';
+import { readStored, skipUnreadable } from '../stored.ts';
 import {
   backupClaimSchema,
   backupFolder,
@@ -31,9 +31,10 @@ export interface BackupStore {
 /**
  * `under way`: no snapshot yet. `abandoned`: none, and none will come. `unproven`: nobody has looked at this very object.
  * `proven`, `partly proven` (nothing differs, and not everything could be compared) and `damaged`: what the latest proof
- * said.
+ * said. `unreadable`: one of its documents is malformed or of a newer format.
  */
-export type BackupState = 'under way' | 'abandoned' | 'unproven' | 'proven' | 'partly proven' | 'damaged';
+export type BackupState =
+  'under way' | 'abandoned' | 'unproven' | 'proven' | 'partly proven' | 'damaged' | 'unreadable';
 
 /** True for what a zone can be brought back from, and what is worth keeping for good. */
 export const isProven = ({ state }: { readonly state: BackupState }): boolean =>
@@ -49,6 +50,8 @@ export interface Backup {
   readonly snapshot?: SnapshotRecord;
   /** The latest first. */
   readonly proofs: readonly ProofRecord[];
+  /** One error for each document that cannot be read. */
+  readonly unreadable?: readonly string[];
 }
 
 /** No backup takes longer: its operation's own limits are below it. */
@@ -79,13 +82,14 @@ async function readBackup(
 ): Promise<Backup> {
   const keys = backupKeys(folder);
   const has = (key: string) => inside.some((one) => one.key === key);
+  const unreadable: string[] = [];
+  const read = <S extends z.ZodType>(key: string, schema: S): Promise<z.output<S> | undefined> =>
+    skipUnreadable(readDocument(store, key, schema), ({ message }) => unreadable.push(message));
   const [claim, snapshot, proofs] = await Promise.all([
-    has(keys.claim) ? read(store, keys.claim, backupClaimSchema) : undefined,
-    has(keys.record) ? read(store, keys.record, snapshotRecordSchema) : undefined,
+    has(keys.claim) ? read(keys.claim, backupClaimSchema) : undefined,
+    has(keys.record) ? read(keys.record, snapshotRecordSchema) : undefined,
     Promise.all(
-      inside
-        .filter(({ key }) => key.startsWith(keys.proofs))
-        .map(({ key }) => read(store, key, proofRecordSchema)),
+      inside.filter(({ key }) => key.startsWith(keys.proofs)).map(({ key }) => read(key, proofRecordSchema)),
     ),
   ]);
   const found = {
@@ -97,11 +101,13 @@ async function readBackup(
   };
   const first = inside.map(({ modifiedAt }) => modifiedAt.getTime()).toSorted((a, b) => a - b)[0] ?? now;
   const startedAt = claim?.startedAt ?? new Date(first).toISOString();
+  if (unreadable.length > 0)
+    return { backup, folder, state: 'unreadable', startedAt, ...found, unreadable: unreadable.toSorted() };
   const state = stateOf(folder, found, now - Date.parse(startedAt));
   return { backup, folder, state, startedAt, ...found };
 }
 
-async function read<S extends z.ZodType>(
+async function readDocument<S extends z.ZodType>(
   store: BackupStore,
   key: string,
   schema: S,
@@ -109,7 +115,7 @@ async function read<S extends z.ZodType>(
   const object = await store.read(key);
   // Deleted since it was listed.
   if (object === undefined) return undefined;
-  return parse(schema, JSON.parse(object.text), `"${key}"`);
+  return readStored(schema, object.text, `"${key}"`);
 }
 
 function stateOf(

@@ -43,6 +43,8 @@ export interface AdoptionPlan {
   /** What begins again. */
   readonly watch: KeptWatch | null;
   readonly schedules: readonly Pick<KeptSchedule, 'id' | 'type' | 'everyMs' | 'paused'>[];
+  /** One error for each stored schedule that cannot be read, and so is not created again. */
+  readonly unreadable?: readonly string[];
   readonly hash: string;
 }
 
@@ -52,13 +54,16 @@ export interface Found {
   readonly listed: readonly Listed[];
   readonly watch: KeptWatch | undefined;
   readonly schedules: readonly KeptSchedule[];
+  readonly unreadable?: readonly string[];
 }
 
 /** Of each list, as many as a history may carry. */
 const SHOWN = 50;
+/** An error can have 2,000 characters. */
+const SHOWN_ERRORS = 5;
 
 export function planAdoption(
-  { manifest, holding, listed, watch, schedules }: Found,
+  { manifest, holding, listed, watch, schedules, unreadable = [] }: Found,
   removes: boolean,
 ): AdoptionPlan {
   const { zone, state, createdAt } = manifest;
@@ -76,6 +81,7 @@ export function planAdoption(
     halfMade: halfMadeOf(manifest).slice(0, SHOWN),
     missing: missingOf(manifest, listed).slice(0, SHOWN),
     ...{ strays, removes, watch: watched, schedules: again },
+    ...(unreadable.length === 0 ? {} : { unreadable: unreadable.toSorted().slice(0, SHOWN_ERRORS) }),
     hash: sha256Hex(canonicalJson({ adopt: zone, createdAt, removed, watched, again })),
   };
 }

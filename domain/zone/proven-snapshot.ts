@@ -10,10 +10,11 @@ import type { ZoneAbout } from './manifest.ts';
  */
 export function provenSnapshot(
   { zone, domain, createdAt }: Pick<ZoneAbout, 'zone' | 'domain' | 'createdAt'>,
-  { backup, state, claim, snapshot }: Backup,
+  { backup, state, claim, snapshot, unreadable }: Backup,
 ): SnapshotRecord {
   const refuse = (why: string) =>
     new ZonewrightError('InvalidInput', `Cannot restore zone "${zone}" from backup "${backup}": ${why}`);
+  if (unreadable !== undefined) throw refuse(unreadable.join('\n'));
   if (claim === undefined || claim.zone !== zone || claim.domain !== domain)
     throw refuse(`it is of ${claim ? `zone "${claim.domain}"` : 'an unknown zone'}, expected "${domain}"`);
   if (claim.zoneCreatedAt !== createdAt)

@@ -1,0 +1,6 @@
+import type { OnUnreadable } from '../domain/stored.ts';
+
+/** Tells the user that a listing has left out a document. */
+export const warnUnreadable: OnUnreadable = ({ message }) => {
+  process.stderr.write(`warning: skipped an unreadable document. ${message}\n`);
+};
