@@ -1,0 +1,103 @@
+/** S3, KMS and EC2 in memory: enough to run the code that reads and writes stored documents, without starting a server. */
+import { createHash, randomBytes } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { NoSuchKey, S3Client } from '@aws-sdk/client-s3';
+import type { Clients } from '../../activities/cloud/clients.ts';
+
+export interface MemoryObject {
+  readonly text: string;
+  readonly metadata?: Readonly<Record<string, string>> | undefined;
+  readonly modifiedAt: Date;
+}
+
+export interface MemoryCloud {
+  readonly clients: Clients;
+  /** The objects of the one bucket, by key. */
+  readonly objects: Map<string, MemoryObject>;
+  /** What EC2 says of each instance, by id. */
+  readonly instances: Map<string, { readonly privateIp: string; readonly profileName: string }>;
+  /** Each write is one second later than the last, because S3 has no finer times. */
+  readonly put: (key: string, text: string, metadata?: MemoryObject['metadata']) => void;
+}
+
+interface Request {
+  readonly Key: string;
+  readonly Prefix: string;
+  readonly Delimiter?: string;
+  readonly Body: string | Buffer;
+  readonly Metadata?: Record<string, string>;
+  readonly Delete: { readonly Objects: readonly { readonly Key: string }[] };
+  readonly CiphertextBlob: Uint8Array;
+  readonly InstanceIds: readonly string[];
+}
+type Handlers = Readonly<Record<string, (request: Request) => object>>;
+
+export function memoryCloud(): MemoryCloud {
+  const objects: MemoryCloud['objects'] = new Map();
+  const instances: MemoryCloud['instances'] = new Map();
+  let clock = Date.now() - 3_600_000;
+  const put: MemoryCloud['put'] = (key, text, metadata) =>
+    void objects.set(key, { text, metadata, modifiedAt: new Date((clock += 1_000)) });
+  const handlers: Handlers = { ...s3Handlers(objects, put), ...KMS_HANDLERS, ...ec2Handlers(instances) };
+  const send = async (command: { readonly input: Request }): Promise<object> => {
+    const handler = handlers[command.constructor.name];
+    if (handler === undefined) throw new Error(`The memory cloud has no ${command.constructor.name}`);
+    return handler(command.input);
+  };
+  // The SDK's paginators accept only an instance of the client class.
+  const s3: unknown = Object.assign(Object.create(S3Client.prototype), { send });
+  return { clients: { s3, kms: { send }, ec2: { send } } as unknown as Clients, objects, instances, put };
+}
+
+const etagOf = (text: string): string => `"${createHash('md5').update(text).digest('hex')}"`;
+
+function s3Handlers(objects: MemoryCloud['objects'], put: MemoryCloud['put']): Handlers {
+  const below = (prefix: string): { Key: string; LastModified: Date; VersionId: string }[] =>
+    [...objects]
+      .filter(([key]) => key.startsWith(prefix))
+      .map(([Key, { modifiedAt }]) => ({ Key, LastModified: modifiedAt, VersionId: 'null' }))
+      .toSorted((a, b) => (a.Key < b.Key ? -1 : 1));
+  return {
+    GetObjectCommand({ Key }) {
+      const object = objects.get(Key);
+      if (object === undefined) throw new NoSuchKey({ message: Key, $metadata: { httpStatusCode: 404 } });
+      const { text, metadata, modifiedAt } = object;
+      const Body = Object.assign(Readable.from([text]), { transformToString: () => Promise.resolve(text) });
+      return { Body, ETag: etagOf(text), Metadata: metadata, LastModified: modifiedAt };
+    },
+    PutObjectCommand({ Key, Body, Metadata }) {
+      put(Key, Body.toString(), Metadata);
+      return { ETag: etagOf(Body.toString()) };
+    },
+    DeleteObjectCommand: ({ Key }) => ({ DeleteMarker: !objects.delete(Key) }),
+    DeleteObjectsCommand: ({ Delete }) => ({
+      Deleted: Delete.Objects.filter(({ Key }) => objects.delete(Key)),
+    }),
+    ListObjectsV2Command({ Prefix, Delimiter }) {
+      if (Delimiter === undefined) return { Contents: below(Prefix) };
+      const folders = below(Prefix).map(({ Key }) => Key.slice(0, Key.indexOf(Delimiter, Prefix.length) + 1));
+      return { CommonPrefixes: [...new Set(folders)].map((folder) => ({ Prefix: folder })) };
+    },
+    ListObjectVersionsCommand: ({ Prefix }) => ({ Versions: below(Prefix) }),
+    ListMultipartUploadsCommand: () => ({}),
+  };
+}
+
+/** A data key is "wrapped" as itself, so that the sealed keys among the samples can be opened later. They protect nothing. */
+const KMS_HANDLERS: Handlers = {
+  GenerateDataKeyCommand() {
+    const key = randomBytes(32);
+    return { Plaintext: key, CiphertextBlob: Buffer.from(key) };
+  },
+  DecryptCommand: ({ CiphertextBlob }) => ({ Plaintext: CiphertextBlob }),
+};
+
+const ec2Handlers = (instances: MemoryCloud['instances']): Handlers => ({
+  DescribeInstancesCommand({ InstanceIds: [id = ''] }) {
+    const found = instances.get(id);
+    const Instances = found && [
+      { PrivateIpAddress: found.privateIp, IamInstanceProfile: { Arn: `profile/${found.profileName}` } },
+    ];
+    return { Reservations: [{ Instances }] };
+  },
+});

@@ -1,0 +1,343 @@
+/**
+ * Records one sample of every stored format, written by this checkout's code. What only machines can produce, such as a
+ * snapshot record, comes from the recorded histories. `stored.test.ts` reads the samples of all releases.
+ */
+import { generateKeyPairSync, randomBytes } from 'node:crypto';
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { MockActivityEnvironment } from '@temporalio/testing';
+import { stringify } from 'yaml';
+import { z } from 'zod';
+import { backupsActs } from '../../activities/acts/backups.ts';
+import { environmentActs, type EnvironmentNote } from '../../activities/acts/environment.ts';
+import { manifestActs } from '../../activities/acts/manifests.ts';
+import { servicesRecordActs } from '../../activities/acts/services-record.ts';
+import { storeActs } from '../../activities/acts/store.ts';
+import { storeOf } from '../../activities/cloud/backup-store.ts';
+import { writeHolding } from '../../activities/cloud/holdings.ts';
+import { mustReadManifest } from '../../activities/cloud/manifests.ts';
+import { authorityEffect } from '../../activities/effects/authority.ts';
+import { etcdBackupEffect } from '../../activities/effects/etcd-backup.ts';
+import { hostEffect } from '../../activities/effects/host.ts';
+import { machineCertificatesEffect } from '../../activities/effects/machine-certificates.ts';
+import type { Leased } from '../../activities/frame/act.ts';
+import type { EffectContext } from '../../activities/frame/effect-types.ts';
+import { keysOf, profilesOf } from '../../activities/pki/machine-document.ts';
+import { signingRequest } from '../../agents/host/key-pairs.ts';
+import { note, OUTBOX, type Outbox } from '../../clients/notify/outbox.ts';
+import type { Receiver } from '../../clients/notify/settings.ts';
+import { writeArchive } from '../../clients/recipes/write-archive.ts';
+import { readServices } from '../../clients/services/read-services.ts';
+import { readResources } from '../../clients/zones/initial-resources.ts';
+import { canonicalListing, recipeKey } from '../../domain/archive.ts';
+import * as keys from '../../domain/discovery/keys.ts';
+import * as values from '../../domain/discovery/values.ts';
+import { changeRetention, withPin, withRules } from '../../domain/etcd/retention-record.ts';
+import { sha256Hex } from '../../domain/hash.ts';
+import { next, unheld } from '../../domain/keeper/leases.ts';
+import { ROLES } from '../../domain/pki/facts.ts';
+import type { PlanOf } from '../../domain/resources/index.ts';
+import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
+import type { Owner } from '../../domain/resources/resource.ts';
+import { keptScheduleSchema, scheduleKey } from '../../domain/schedules.ts';
+import { planApply } from '../../domain/services/apply.ts';
+import { groundOf } from '../../domain/services/ground.ts';
+import { rollOptionsSchema } from '../../domain/services/roll.ts';
+import { secretKey, withValue } from '../../domain/services/secret-versions.ts';
+import { servicesKey, servicesText } from '../../domain/services/spec.ts';
+import { planKey, splitPlan } from '../../domain/stored-plan.ts';
+import { profileStep } from '../../domain/zone/access-steps.ts';
+import { machineConfig } from '../../domain/zone/configuration.ts';
+import { zoneFactsSchema } from '../../domain/zone/facts.ts';
+import { renderedKey } from '../../domain/zone/initial-resources.ts';
+import { layOut, placeMachine } from '../../domain/zone/layout.ts';
+import { refsOf, type ZoneManifest } from '../../domain/zone/manifest.ts';
+import { planZone } from '../../domain/zone/plan.ts';
+import { existingZoneSpecSchema } from '../../domain/zone/spec.ts';
+import { keptWatchSchema, watchKey } from '../../domain/zone/watch.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
+import { readRecordedRun, type RecordedRun } from './recorded-run.ts';
+import { SCHEMAS } from './stored-documents.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
+const { signal } = new AbortController();
+
+interface Recording {
+  readonly cloud: MemoryCloud;
+  readonly bucket: string;
+  readonly manifest: ZoneManifest;
+  readonly run: (type: string, ending?: string) => RecordedRun;
+  /** Writes a sample that is not a text object of the zone store. */
+  readonly write: (path: string, content: unknown) => Promise<void>;
+}
+
+/**
+ * Replaces the contents of `folder` with samples.
+ *
+ * @param histories folder of recorded histories; default: that of the newest release
+ */
+export async function recordStoredSamples(folder: string, histories?: string): Promise<void> {
+  const from = histories ?? (await newestHistories());
+  const run = (type: string, ending = 'completed'): RecordedRun =>
+    readRecordedRun(join(from, `${type}-${ending}.json`));
+  const write = async (path: string, content: unknown): Promise<void> => {
+    await mkdir(dirname(join(folder, path)), { recursive: true });
+    await writeFile(join(folder, path), typeof content === 'string' ? content : JSON.stringify(content));
+  };
+  await rm(folder, { recursive: true, force: true });
+  const cloud = memoryCloud();
+  await new MockActivityEnvironment().run(async () => {
+    const recording = { cloud, run, write, ...(await createZone(cloud, run('CreateZone'))) };
+    await recordCertificates(recording);
+    await recordFence(recording);
+    await recordBackup(recording);
+    await recordServices(recording, folder);
+    await recordEnvironment(recording);
+    await recordMachines(recording);
+    await recordImage(recording, folder);
+    await recordResources(recording);
+  });
+  // Windows allows no colon in a file name.
+  for (const [key, { text }] of cloud.objects) await write(`store/${key.replaceAll(':', '%3A')}`, text);
+  await write(
+    'readers.json',
+    Object.fromEntries(Object.entries(SCHEMAS).map(([format, [, schema]]) => [format, acceptedBy(schema)])),
+  );
+  await write('README.md', README);
+}
+
+/** What this release's reader accepts, as JSON Schema, to check what later releases write. Readers accept unknown keys. */
+const acceptedBy = (schema: z.ZodType): unknown =>
+  z.toJSONSchema(schema, {
+    io: 'input',
+    unrepresentable: 'any',
+    override({ jsonSchema }) {
+      delete jsonSchema.description;
+      if (jsonSchema.additionalProperties === false) delete jsonSchema.additionalProperties;
+    },
+  });
+
+async function newestHistories(): Promise<string> {
+  const folder = join(ROOT, 'test/fixtures/histories');
+  const paths = await readdir(folder, { recursive: true });
+  const releases = paths.filter((path) => path.endsWith('CreateZone-completed.json')).map(dirname);
+  return join(folder, releases.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true })).at(-1) ?? '');
+}
+
+const contextOf = (owner: Owner): EffectContext => ({ owner, tags: {}, signal }) as unknown as EffectContext;
+
+async function createZone(
+  { clients, put }: MemoryCloud,
+  creation: RecordedRun,
+): Promise<Pick<Recording, 'bucket' | 'manifest'>> {
+  const acts = manifestActs(clients, { dns: undefined as never });
+  const opening = creation.inputOf<Parameters<(typeof acts)['manifest.open']>[0]>('manifest.open');
+  const [spec, facts] = [existingZoneSpecSchema.parse(opening.spec), zoneFactsSchema.parse(opening.facts)];
+  put(planKey(opening.operation), splitPlan(planZone(spec, facts, nodeUserData), opening).text);
+  await acts['manifest.open']({ ...opening, spec, facts });
+  for (const input of creation.inputsOf<never>('manifest.note')) await acts['manifest.note'](input);
+  const { manifest } = await mustReadManifest(clients.s3, opening, signal);
+  return { bucket: opening.bucket, manifest };
+}
+
+async function recordCertificates({ cloud, bucket, manifest }: Recording): Promise<void> {
+  const authorities = authorityEffect(cloud.clients, { bucket });
+  for (const { owner, plan } of manifest.made.filter(({ kind }) => kind === 'authority')) {
+    const ref = await authorities.create(plan as PlanOf<'authority'>, contextOf(owner));
+    await authorities.complete?.(ref, plan as PlanOf<'authority'>, contextOf(owner));
+  }
+  const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
+  const keyPem = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
+  const certificates = machineCertificatesEffect(cloud.clients, { bucket, pollMs: 0 });
+  for (const entry of manifest.made.filter(({ step }) => /^machines\/\w+-0\/certificates$/.test(step))) {
+    const plan = machineCertificates.plan.parse(entry.plan);
+    const profileName = String(refsOf(manifest.made).get(profileStep(plan.role))?.['profileName']);
+    cloud.instances.set(plan.instanceId, { privateIp: String(plan.facts['privateIp']), profileName });
+    for (const { id } of profilesOf(plan)) cloud.put(keysOf(plan).request(id), signingRequest(keyPem, id));
+    await certificates.create(plan, contextOf(entry.owner));
+  }
+}
+
+async function recordFence({
+  cloud,
+  bucket,
+  manifest: { zone, updatedAt: at },
+  run,
+}: Recording): Promise<void> {
+  const request = run('ApplyServices').inputOf<Parameters<typeof next>[1][number]>('keeper.ask');
+  const holding = next(unheld(zone), [request], { lives: new Map([[request.operation, 'at work']]), at });
+  await writeHolding(cloud.clients.s3, bucket, holding, { holding: unheld(zone), etag: undefined }, signal);
+}
+
+async function recordBackup({ cloud: { clients }, bucket, manifest, run }: Recording): Promise<void> {
+  const backup = run('EtcdBackupRestore');
+  const { plan, owner } = backup.inputOf<{ plan: PlanOf<'etcd-backup'>; owner: Owner }>('etcd-backup.create');
+  await etcdBackupEffect(clients, { bucket }).create(plan, contextOf(owner));
+  await backupsActs(clients)['backup.settle'](backup.inputOf('backup.settle'));
+  await backupsActs(clients)['backup.proven'](backup.inputOf('backup.proven'));
+  await storeActs(clients, { bucket })['record.write'](backup.inputOf('record.write'));
+  const pin = { actor: 'alice', reason: 'before the upgrade', at: manifest.updatedAt };
+  await changeRetention(storeOf(clients.s3, bucket, signal), manifest.zone, (record) =>
+    withPin(withRules(record, { daily: 14 }), plan.claim.backup, pin),
+  );
+}
+
+/** Applied beside `examples/services.yml`, for attributes that the example does not have. */
+const SECOND_SERVICE = {
+  api: {
+    num_instances: 2,
+    drain_seconds: 30,
+    service_credentials: [{ name: 'api' }],
+    monitoring_endpoints: [{ port: 9100 }],
+    public_endpoints: [{ name: 'backend', port: 7000, scheme: 'tcp' }],
+    containers: [{ name: 'api', image: 'api:1', port: 7000, volumes: { '/srv/api': '/data:rw' } }],
+  },
+};
+
+async function recordServices({ cloud, bucket, manifest, write }: Recording, folder: string): Promise<void> {
+  const example = await readFile(join(ROOT, 'examples/services.yml'), 'utf8');
+  await write('services.yml', example.replace(/^#.*\n/gm, '') + stringify(SECOND_SERVICE));
+  const services = await readServices(join(folder, 'services.yml'));
+  const sent = servicesText(services);
+  cloud.put(servicesKey(sent.digest), sent.text);
+  // The recorded zone may be older than the CA for services.
+  const ground = { ...groundOf(manifest, undefined), hasServicesAuthority: true };
+  const options = rollOptionsSchema.parse({});
+  const { rolls } = planApply({ ground, services, running: {}, options, prune: false });
+  const { zone, updatedAt: at } = manifest;
+  const recorded = rolls.map(({ service, spec, definition, placement, next: generation }) => [
+    service,
+    {
+      spec,
+      version: generation.version,
+      definition,
+      placement,
+      generations: [generation],
+      operation: 'apply',
+      at,
+    },
+  ]);
+  await servicesRecordActs(cloud.clients)['services.note']({
+    bucket,
+    zone,
+    at,
+    services: Object.fromEntries(recorded),
+    revisedBy: { actor: 'alice', reason: 'first start' },
+  });
+  const value = {
+    version: 'a1b2c3d4e5f6',
+    setAt: at,
+    setBy: 'alice',
+    sealed: randomBytes(32).toString('base64'),
+  };
+  cloud.put(secretKey('token'), JSON.stringify(withValue(undefined, value, new Set())));
+  const definitions = rolls.map(({ service, definition }) => [keys.definitionKey(service), definition]);
+  await write('discovery.json', { ...Object.fromEntries(definitions), ...discoveryValues(at) });
+}
+
+const discoveryValues = (at: string): Record<string, unknown> => ({
+  [keys.memberKey('node')]: values.memberSchema.parse({
+    podCidr: '10.64.0.0/24',
+    instanceId: 'i-1',
+    name: 'worker-0',
+    privateIp: '172.16.6.202',
+  }),
+  [keys.borderKey('i-2')]: values.borderSchema.parse({ name: 'border-0', privateIp: '172.16.6.10' }),
+  [keys.agentKey('node')]: values.agentSchema.parse({ bootId: 'boot', at }),
+  [keys.presenceKey('node', 'web', 1)]: values.presenceSchema.parse({
+    address: '10.64.0.5:8080',
+    pod: 'web-g1-1',
+    uid: 'uid',
+  }),
+  [keys.routerKey('i-2')]: values.routerReportSchema.parse({ revision: 7, drained: 7, at }),
+});
+
+async function recordEnvironment({
+  cloud,
+  manifest: { zone, updatedAt: at },
+  run,
+}: Recording): Promise<void> {
+  // A worker takes the lease off the input before it calls the activity.
+  const { lease: _lease, ...promotion } = run('PromoteZone').inputOf<EnvironmentNote & Leased>(
+    'environment.note',
+  );
+  await environmentActs(cloud.clients)['environment.note'](promotion);
+  const [id, type] = [`backup-${zone}`, 'EtcdBackupRestore'];
+  const schedule = keptScheduleSchema.parse({
+    format: 1,
+    id,
+    type,
+    zone,
+    everyMs: 3_600_000,
+    input: run(type).input,
+  });
+  cloud.put(scheduleKey(id), JSON.stringify(schedule));
+  const watch = keptWatchSchema.parse(run('ZoneWatch', 'replaced').input);
+  cloud.put(watchKey(watch.zone), JSON.stringify(watch));
+  const outbox: Outbox = { began: at, lookedAt: at, events: {} };
+  const notification = { id: '1', event: 'failed', at, environment: 'dev', text: 'It failed', zone } as const;
+  note(outbox, 'failed', notification, [{ name: 'team', events: ['failed'] } as Receiver]);
+  cloud.put(OUTBOX, JSON.stringify(outbox));
+}
+
+async function recordMachines({ cloud, bucket, manifest, write }: Recording): Promise<void> {
+  const { zone, spec, facts, updatedAt, made } = manifest;
+  const layout = layOut(spec, zoneFactsSchema.parse(facts));
+  for (const role of ROLES)
+    await write(`machine/${role}.json`, machineConfig(layout, placeMachine(spec, role, 0)));
+  const id = 'i-ffff0123456789ab';
+  const invitation = {
+    zone,
+    id,
+    address: '192.168.10.5',
+    tokenSha256: sha256Hex('token'),
+    expiresAt: updatedAt,
+    prefix: `machines/role:${id}/`,
+  };
+  await hostEffect(cloud.clients, { bucket }).create(invitation, contextOf(made[0]?.owner as Owner));
+}
+
+async function recordImage({ cloud, run, write }: Recording, folder: string): Promise<void> {
+  const bake = run('BakeAmi');
+  await write('image-tags.json', bake.inputOf<{ plan: PlanOf<'image'> }>('image.create').plan.lineage);
+  cloud.put(bake.inputOf<{ key: string }>('bake.result').key, JSON.stringify(bake.resultOf('bake.result')));
+  const text = 'sample\n';
+  const entries = [
+    { path: 'files/motd', mode: 0o644, bytes: text.length, sha256: sha256Hex(text), content: { text } },
+  ];
+  const path = `store/${recipeKey(sha256Hex(canonicalListing(entries)))}`;
+  await mkdir(dirname(join(folder, path)), { recursive: true });
+  await writeArchive(entries, join(folder, path));
+}
+
+async function recordResources({ cloud }: Recording): Promise<void> {
+  const folder = await mkdtemp(join(tmpdir(), 'zonewright-sample-'));
+  try {
+    const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'settings' }, data: { a: 'b' } };
+    await writeFile(join(folder, 'settings.yaml'), stringify(object));
+    const source = { name: 'settings', path: 'settings.yaml', namespace: 'tools' };
+    for (const { digest, text } of await readResources([source], folder, undefined as never))
+      cloud.put(renderedKey(digest), text);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}
+
+const README = `# Stored samples
+
+\`test/releases/record-stored.ts\` made these files with this release's code, against S3, KMS and EC2 in memory. Do not edit them.
+\`store/\` mirrors the zone store; \`%3A\` in a name stands for a colon. The sealed CA keys are test keys and protect nothing.
+
+| sample | how it was made |
+| --- | --- |
+| manifest, backup, snapshot, proof, operation record, environment | the release's activities, called with the inputs in its recorded histories |
+| plan, \`machine/\` (machine.json) | its planner, from the zone specification in the history of CreateZone |
+| sealed keys, signing requests, certificates | its CA handler, its agent's request code and its signer, for one machine of each role |
+| services, revisions, sent services, definitions in \`discovery.json\` | its planner and activities, from \`services.yml\` |
+| fence, retention, secret, outbox, invitation, rendered resources, recipe archive | its functions that build them, with example arguments |
+| schedule, watch, other values in \`discovery.json\` | its schemas, from workflow inputs in the histories or from example arguments |
+| \`image-tags.json\`, bake result | copied from the history of BakeAmi |
+| \`readers.json\` | its schemas as JSON Schema: what its readers accept from later releases |
+`;

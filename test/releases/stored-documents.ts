@@ -1,0 +1,81 @@
+/** Which schema reads which sample. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import type { z } from 'zod';
+import { sealedKeySchema } from '../../activities/pki/authority-store.ts';
+import { outboxSchema } from '../../clients/notify/outbox.ts';
+import { recordSchema } from '../../clients/operations/records.ts';
+import { bakeResultSchema } from '../../domain/bake-result.ts';
+import * as discovery from '../../domain/discovery/values.ts';
+import { environmentRecordSchema } from '../../domain/environment.ts';
+import { backupClaimSchema, proofRecordSchema, snapshotRecordSchema } from '../../domain/etcd/backup.ts';
+import { retentionRecordSchema } from '../../domain/etcd/retention-record.ts';
+import { invitationSchema } from '../../domain/hosts.ts';
+import { holdingSchema } from '../../domain/keeper/leases.ts';
+import { machineCertificatesSchema, machineConfigSchema } from '../../domain/machine-config.ts';
+import { keptScheduleSchema } from '../../domain/schedules.ts';
+import { servicesRecordSchema } from '../../domain/services/record.ts';
+import { revisionsSchema } from '../../domain/services/revisions.ts';
+import { storedSecretSchema } from '../../domain/services/secret-versions.ts';
+import { zoneManifestSchema } from '../../domain/zone/manifest.ts';
+import { keptWatchSchema } from '../../domain/zone/watch.ts';
+
+/** By the name of the format: the paths of its samples, and its schema. */
+export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.ZodType]>> = {
+  manifest: [/\/manifest\.json$/, zoneManifestSchema],
+  fence: [/\/fence\.json$/, holdingSchema],
+  backup: [/\/backup\.json$/, backupClaimSchema],
+  snapshot: [/\/snapshot\.json$/, snapshotRecordSchema],
+  proof: [/\/proofs\//, proofRecordSchema],
+  retention: [/\/retention\.json$/, retentionRecordSchema],
+  services: [/\/services\.json$/, servicesRecordSchema],
+  revisions: [/\/revisions\//, revisionsSchema],
+  secret: [/^store\/secrets\//, storedSecretSchema],
+  schedule: [/^store\/schedules\//, keptScheduleSchema],
+  environment: [/^store\/environment\.json$/, environmentRecordSchema],
+  watch: [/^store\/watches\//, keptWatchSchema],
+  'operation record': [/^store\/operations\/.*\/\d+\.json$/, recordSchema],
+  'sealed key': [/\/key\.sealed$/, sealedKeySchema],
+  'machine.json': [/^machine\//, machineConfigSchema],
+  certificates: [/\/certificates\.json$/, machineCertificatesSchema],
+  invitation: [/\/invitation$/, invitationSchema],
+  'bake result': [/\/result\.json$/, bakeResultSchema],
+  outbox: [/\/outbox\.json$/, outboxSchema],
+  definition: [/^discovery\/definitions\//, discovery.definitionSchema],
+  member: [/^discovery\/members\//, discovery.memberSchema],
+  border: [/^discovery\/borders\//, discovery.borderSchema],
+  agent: [/^discovery\/nodes\/.*\/agent$/, discovery.agentSchema],
+  presence: [/^discovery\/nodes\/.*\/\d+$/, discovery.presenceSchema],
+  'router report': [/^discovery\/routers\//, discovery.routerReportSchema],
+};
+
+/** The text of each sample by its path. Each value of the discovery etcd is a sample of its own, below `discovery/`. */
+export function readSamples(folder: string): ReadonlyMap<string, string> {
+  const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) =>
+    entry.isFile(),
+  );
+  return new Map(
+    files.flatMap(({ parentPath, name }): [string, string][] => {
+      const path = relative(folder, join(parentPath, name)).replaceAll('%3A', ':');
+      const text = readFileSync(join(parentPath, name), 'utf8');
+      if (path !== 'discovery.json') return [[path, text]];
+      const values = Object.entries(JSON.parse(text) as Record<string, unknown>);
+      return values.map(([key, value]) => [`discovery${key}`, JSON.stringify(value)]);
+    }),
+  );
+}
+
+export interface StoredDocument {
+  readonly format: string;
+  readonly path: string;
+  readonly text: string;
+  readonly schema: z.ZodType;
+}
+
+/** The samples that have a schema. */
+export const documentsAmong = (samples: ReadonlyMap<string, string>): StoredDocument[] =>
+  Object.entries(SCHEMAS).flatMap(([format, [pattern, schema]]) =>
+    [...samples]
+      .filter(([path]) => pattern.test(path))
+      .map(([path, text]) => ({ format, path, text, schema })),
+  );

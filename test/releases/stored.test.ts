@@ -1,0 +1,362 @@
+/** Today's code against the documents that each release stored, and each release's readers against today's documents. */
+import assert from 'node:assert/strict';
+import { X509Certificate } from 'node:crypto';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { text as textOf } from 'node:stream/consumers';
+import { before, describe, test } from 'node:test';
+import { gunzipSync } from 'node:zlib';
+import { EC2Client } from '@aws-sdk/client-ec2';
+import { MockActivityEnvironment } from '@temporalio/testing';
+import { extract } from 'tar-stream';
+import { z } from 'zod';
+import { storeOf } from '../../activities/cloud/backup-store.ts';
+import { readHolding } from '../../activities/cloud/holdings.ts';
+import { planStore, readPlan } from '../../activities/cloud/stored-plan.ts';
+import { mustReadServices, readActiveGround } from '../../activities/cloud/zone-services.ts';
+import { machineCertificatesEffect } from '../../activities/effects/machine-certificates.ts';
+import type { EffectContext } from '../../activities/frame/effect-types.ts';
+import { renderedLooks } from '../../activities/looks/initial-resources.ts';
+import { listImages } from '../../clients/images/catalog.ts';
+import { readServices } from '../../clients/services/read-services.ts';
+import { canonicalListing, type ArchiveEntry } from '../../domain/archive.ts';
+import { readBackups } from '../../domain/etcd/catalogue.ts';
+import { sha256Hex } from '../../domain/hash.ts';
+import { next } from '../../domain/keeper/leases.ts';
+import { machineCertificatesSchema } from '../../domain/machine-config.ts';
+import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
+import { applyText, planApply, type ApplyPlan } from '../../domain/services/apply.ts';
+import type { Running } from '../../domain/services/record.ts';
+import { rollOptionsSchema } from '../../domain/services/roll.ts';
+import type { ServiceSpec } from '../../domain/services/service.ts';
+import { isDocument, readStored } from '../../domain/stored.ts';
+import { profileStep } from '../../domain/zone/access-steps.ts';
+import { refsOf, zoneManifestSchema, type ZoneManifest } from '../../domain/zone/manifest.ts';
+import { provenSnapshot } from '../../domain/zone/proven-snapshot.ts';
+import { signRenewals } from '../../workers/renewals.ts';
+import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
+import { recordStoredSamples } from './record-stored.ts';
+import { documentsAmong, readSamples, SCHEMAS } from './stored-documents.ts';
+
+type Samples = ReadonlyMap<string, string>;
+
+const RELEASES = join(import.meta.dirname, '../fixtures/releases');
+const folderOf = (release: string): string => join(RELEASES, release, 'stored');
+const releases = readdirSync(RELEASES).filter((release) => existsSync(folderOf(release)));
+const [bucket, zone] = ['zonewright-dev', 'zone03'];
+const { signal } = new AbortController();
+
+/** Samples without a schema. The tests below read them, except `leases.json` of 0.1.0, which no later release needs. */
+const WITHOUT_SCHEMA =
+  /\.(pem|yml|md|tar\.gz)$|^(readers|image-tags)\.json$|\/(plan|leases)\.json$|^store\/(services|resources)\//;
+
+const manifestIn = (samples: Samples): ZoneManifest =>
+  readStored(zoneManifestSchema, samples.get(`store/zones/${zone}/manifest.json`) ?? '', 'the manifest');
+
+/** A store with the samples, in which every request has been answered. */
+function cloudWith(samples: Samples): MemoryCloud {
+  const cloud = memoryCloud();
+  const isAnswer = (path: string): number => Number(path.endsWith('/certificates.json'));
+  for (const [path, text] of [...samples].toSorted(([a], [b]) => isAnswer(a) - isAnswer(b)))
+    if (path.startsWith('store/')) cloud.put(path.slice('store/'.length), text, { 'zonewright-zone': zone });
+  return cloud;
+}
+
+/** Paths of the values that `read` lacks or has changed. */
+function lostIn(read: unknown, stored: unknown, path = ''): string[] {
+  if (typeof stored !== 'object' || stored === null) return read === stored ? [] : [path];
+  if (typeof read !== 'object' || read === null) return [path];
+  return Object.entries(stored).flatMap(([key, value]) =>
+    lostIn(Reflect.get(read, key), value, `${path}.${key}`),
+  );
+}
+
+test('both early releases have samples, and 0.2.0 has one of every format', () => {
+  assert.deepEqual(releases.slice(0, 2), ['0.1.0', '0.2.0']);
+  const formats = new Set(documentsAmong(readSamples(folderOf('0.2.0'))).map(({ format }) => format));
+  assert.equal(formats.size, 25);
+});
+
+for (const release of releases) {
+  const samples = readSamples(folderOf(release));
+  const documents = documentsAmong(samples);
+
+  describe(`what ${release} stored`, () => {
+    test('every document is read, and no value is lost', () => {
+      const unread = [...samples.keys()].filter((path) => !documents.some((one) => one.path === path));
+      assert.deepEqual(
+        unread.filter((path) => !WITHOUT_SCHEMA.test(path)),
+        [],
+      );
+      for (const { path, text, schema } of documents)
+        assert.deepEqual(lostIn(readStored(schema, text, path), JSON.parse(text)), [], path);
+    });
+
+    test('every format keeps unknown fields, and refuses a newer format number and invalid JSON by name', () => {
+      for (const { path, text, schema } of documents) {
+        const changed = (fields: object): string => JSON.stringify({ ...JSON.parse(text), ...fields });
+        const read = readStored(schema, changed({ later: [1] }), path);
+        assert.deepEqual(isDocument(read) && read['later'], [1], path);
+        const says = (words: string) => (error: Error) =>
+          error.message.includes(path) && error.message.includes(words);
+        assert.throws(() => readStored(schema, changed({ format: 99 }), path), says('upgrade zonewright'));
+        assert.throws(() => readStored(schema, text.slice(0, -1), path), says('expected JSON'));
+      }
+    });
+
+    test('the next operation gets the zone under a higher fence', async () => {
+      const { holding: stored } = await readHolding(cloudWith(samples).clients.s3, bucket, zone, signal);
+      const at = '2030-01-01T00:00:00.000Z';
+      const request = {
+        operation: 'new.1',
+        workflowId: 'new',
+        firstRunId: '1',
+        type: 'NodeJoin',
+        zone,
+        askedAt: at,
+        wait: true,
+      };
+      const findings = { lives: new Map([['new.1', 'at work' as const]]), quiet: at, at };
+      const held = next(next(stored, [request], findings), [request], findings);
+      assert.deepEqual([held.operation, held.number], ['new.1', stored.number + 2]);
+    });
+
+    test('its backup is proven and can be restored', async () => {
+      const [backup] = await readBackups(
+        storeOf(cloudWith(samples).clients.s3, bucket, signal),
+        zone,
+        Date.now(),
+      );
+      assert.equal(backup?.state, 'proven');
+      const snapshot = provenSnapshot(
+        { ...manifestIn(samples), createdAt: backup.claim?.zoneCreatedAt ?? '' },
+        backup,
+      );
+      assert.equal(snapshot.revision, snapshot.nonce?.revision);
+    });
+
+    test('an unchanged services.yml plans no change', async () => {
+      const discovered = (service: string): Running['definition'] =>
+        JSON.parse(samples.get(`discovery/definitions/${service}`) ?? '');
+      // The command line plans from the record, and the operation from what the border finds.
+      for (const definitionOf of [undefined, discovered]) {
+        const { plan } = await planServices(release, (web) => web, definitionOf);
+        assert.deepEqual([plan.rolls, plan.adjustments, plan.unchanged], [[], [], ['api', 'web']]);
+      }
+    });
+
+    test('a changed services.yml still plans the change', async () => {
+      const withContainer =
+        (fields: object) =>
+        (web: ServiceSpec): ServiceSpec => ({
+          ...web,
+          containers: web.containers.map((container) => ({ ...container, ...fields })),
+        });
+      for (const fields of [{ image: 'web:2' }, { user: 1_000 }, { environment: { A: 'b' } }]) {
+        const { plan, text } = await planServices(release, withContainer(fields));
+        assert.deepEqual(
+          plan.rolls.map(({ service }) => service),
+          ['web'],
+        );
+        assert.equal(text.includes('never root'), release === '0.1.0');
+      }
+      const { plan } = await planServices(release, (web) => ({ ...web, num_instances: 6 }));
+      assert.deepEqual([plan.rolls, plan.adjustments.map(({ count }) => count)], [[], [6]]);
+    });
+
+    test('plans, sent services, rendered resources, recipe archives and image tags are read', async () => {
+      const { clients } = cloudWith(samples);
+      for (const [path, text] of samples) {
+        const digest = basename(path).split('.')[0] ?? '';
+        if (path.endsWith('/plan.json')) {
+          const plan = await readPlan<'CreateZone'>(
+            planStore(clients.s3, bucket),
+            path.split('/')[2] ?? '',
+            signal,
+          );
+          assert.equal(plan.hash, manifestIn(samples).plan);
+        } else if (path.startsWith('store/services/')) {
+          const services = await mustReadServices(clients.s3, { bucket, services: digest }, signal);
+          assert.deepEqual(lostIn(services, JSON.parse(text)), []);
+        } else if (path.startsWith('store/resources/')) {
+          const page = await new MockActivityEnvironment().run(renderedLooks(clients)['resources.page'], {
+            bucket,
+            digest,
+            from: 0,
+          });
+          assert.partialDeepStrictEqual(page, { namespace: 'tools' });
+        } else if (path.endsWith('.tar.gz')) {
+          assert.equal(await digestOfArchive(join(folderOf(release), path)), digest);
+        }
+      }
+      const tags = JSON.parse(samples.get('image-tags.json') ?? '') as Record<string, string>;
+      const Images = [
+        { ImageId: 'ami-1', Tags: Object.entries(tags).map(([Key, Value]) => ({ Key, Value })) },
+      ];
+      const ec2 = Object.assign(Object.create(EC2Client.prototype) as EC2Client, {
+        send: () => Promise.resolve({ Images }),
+      });
+      const [image] = await listImages({ ec2 });
+      assert.deepEqual(
+        [image?.recipe, image?.recipeDigest],
+        [tags['zonewright:recipe'], tags['zonewright:recipe-digest']],
+      );
+    });
+
+    test('its machines get renewed certificates, in a document with only the keys that they know', async () => {
+      const { cloud, machines } = withMachines(samples);
+      assert.deepEqual(await signRenewals(cloud.clients, bucket, signal), { signed: 0, problems: [] });
+      for (const [key, { text }] of [...cloud.objects]) if (key.includes('/csr/')) cloud.put(key, text);
+      const worker = machines.find(({ plan }) => plan.role === 'worker')?.key ?? '';
+      const request = (id: string): string => worker.replace('certificates.json', `csr/${id}.pem`);
+      // A worker node may not have the border's certificate.
+      cloud.put(request('operator'), cloud.objects.get(request('kube-proxy'))?.text ?? '');
+      assert.deepEqual(await signRenewals(cloud.clients, bucket, signal), { signed: 3, problems: [] });
+      for (const { key } of machines)
+        assertRenewed(cloud.objects.get(key)?.text ?? '', samples.get(`store/${key}`) ?? '');
+    });
+
+    test('the certificates of its machines match their plans, and can be removed', async () => {
+      const { cloud, machines } = withMachines(samples);
+      const effect = machineCertificatesEffect(cloud.clients, { bucket, pollMs: 0 });
+      for (const { plan, owner, key } of machines) {
+        const context = { owner, signal } as EffectContext;
+        const [found] = await effect.describe(plan, context);
+        assert.deepEqual(found?.mismatch, []);
+        await effect.remove(found.ref, plan, context);
+        assert.equal(cloud.objects.has(key), false);
+      }
+    });
+  });
+}
+
+describe('what this checkout stores', () => {
+  let samples: Samples;
+  before(async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'zonewright-stored-'));
+    try {
+      await recordStoredSamples(folder);
+      samples = readSamples(folder);
+    } finally {
+      rmSync(folder, { recursive: true, force: true });
+    }
+  });
+
+  test('the recorder writes a sample of every format', () => {
+    assert.deepEqual([...new Set(documentsAmong(samples).map(({ format }) => format))], Object.keys(SCHEMAS));
+  });
+
+  // Borders, agents and draining workers of 0.2.0 and later keep running after an upgrade.
+  for (const release of releases.filter((one) => one !== '0.1.0'))
+    test(`the readers of ${release} accept it`, () => {
+      const text = readFileSync(join(folderOf(release), 'readers.json'), 'utf8');
+      const readers = JSON.parse(text) as Record<string, z.core.JSONSchema.JSONSchema>;
+      for (const document of documentsAmong(samples)) {
+        const reader = readers[document.format];
+        if (reader === undefined) continue;
+        assert.deepEqual(
+          z.fromJSONSchema(reader).safeParse(JSON.parse(document.text)).error?.issues,
+          undefined,
+          document.path,
+        );
+      }
+    });
+
+  test('the first signing waits for no request that a machine of 0.2.0 does not make', () => {
+    const profiles = (all: Samples): Set<string> =>
+      new Set([...all.keys()].filter((path) => path.includes('/csr/')).map((path) => basename(path)));
+    assert.deepEqual(profiles(samples), profiles(readSamples(folderOf('0.2.0'))));
+  });
+});
+
+/** Plans the release's own `services.yml` against its record, with `web` changed. */
+async function planServices(
+  release: string,
+  change: (web: ServiceSpec) => ServiceSpec,
+  definitionOf?: (service: string) => Running['definition'],
+): Promise<{ readonly plan: ApplyPlan; readonly text: string }> {
+  const { clients } = cloudWith(readSamples(folderOf(release)));
+  const ground = await readActiveGround(clients.s3, { bucket, zone }, signal);
+  const file = await readServices(join(folderOf(release), 'services.yml'));
+  const running = Object.entries(ground.recorded).map(([service, { generations, definition }]) => [
+    service,
+    { generations, definition: definitionOf?.(service) ?? definition },
+  ]);
+  const plan = planApply({
+    ground,
+    services: { ...file, web: change(file['web'] ?? assert.fail('no service "web"')) },
+    running: Object.fromEntries(running),
+    options: rollOptionsSchema.parse({}),
+    prune: false,
+  });
+  return { plan, text: applyText(plan, ground) };
+}
+
+interface SampleMachine {
+  /** Of its certificates in the store. */
+  readonly key: string;
+  readonly plan: z.output<typeof machineCertificates.plan>;
+  readonly owner: EffectContext['owner'];
+}
+
+/** The same store, and an EC2 that knows the machines whose certificates are among the samples. */
+function withMachines(samples: Samples): { readonly cloud: MemoryCloud; readonly machines: SampleMachine[] } {
+  const cloud = cloudWith(samples);
+  const { made } = manifestIn(samples);
+  const machines = made
+    .filter(({ kind, ref }) => kind === 'machine-certificates' && cloud.objects.has(ref?.id ?? ''))
+    .map(({ plan, owner, ref }) => ({
+      key: ref?.id ?? '',
+      plan: machineCertificates.plan.parse(plan),
+      owner,
+    }));
+  assert.equal(machines.length, 3);
+  for (const { plan } of machines) {
+    const profileName = String(refsOf(made).get(profileStep(plan.role))?.['profileName']);
+    cloud.instances.set(plan.instanceId, { privateIp: String(plan.facts['privateIp']), profileName });
+  }
+  return { cloud, machines };
+}
+
+const keyPaths = (value: unknown): string[] =>
+  isDocument(value)
+    ? Object.entries(value)
+        .flatMap(([key, inner]) => [key, ...keyPaths(inner).map((path) => `${key}.${path}`)])
+        .toSorted()
+    : [];
+
+function assertRenewed(renewedText: string, formerText: string): void {
+  assert.deepEqual(keyPaths(JSON.parse(renewedText)), keyPaths(JSON.parse(formerText)));
+  const renewed = readStored(machineCertificatesSchema, renewedText, 'the renewed certificates');
+  const former = readStored(machineCertificatesSchema, formerText, 'the former certificates');
+  assert.deepEqual(renewed.authorities, former.authorities);
+  const authorities = Object.values(former.authorities).map((pem) => new X509Certificate(pem ?? ''));
+  for (const [id, pem] of Object.entries(former.certificates)) {
+    const [old, fresh] = [new X509Certificate(pem), new X509Certificate(renewed.certificates[id] ?? '')];
+    assert.notEqual(fresh.serialNumber, old.serialNumber, id);
+    assert.deepEqual(
+      [fresh.subject, fresh.issuer, fresh.keyUsage],
+      [old.subject, old.issuer, old.keyUsage],
+      id,
+    );
+    const names = fresh.subjectAltName?.split(', ') ?? [];
+    assert.deepEqual(old.subjectAltName?.split(', ').filter((name) => !names.includes(name)) ?? [], [], id);
+    assert.ok(fresh.publicKey.equals(old.publicKey), id);
+    assert.ok(
+      authorities.some(({ publicKey }) => fresh.verify(publicKey)),
+      id,
+    );
+  }
+}
+
+async function digestOfArchive(path: string): Promise<string> {
+  const tar = extract();
+  tar.end(gunzipSync(readFileSync(path)));
+  const entries: ArchiveEntry[] = [];
+  for await (const entry of tar) {
+    const { name, mode = 0, size = 0 } = entry.header;
+    entries.push({ path: name, mode, bytes: size, sha256: sha256Hex(await textOf(entry)) });
+  }
+  return sha256Hex(canonicalListing(entries));
+}

@@ -1,0 +1,181 @@
+/** One unreadable document is named, hides no other, and never causes a deletion. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { MockActivityEnvironment } from '@temporalio/testing';
+import { backupsActs } from '../../activities/acts/backups.ts';
+import { environmentActs } from '../../activities/acts/environment.ts';
+import { manifestActs } from '../../activities/acts/manifests.ts';
+import { servicesRecordActs } from '../../activities/acts/services-record.ts';
+import { storeOf } from '../../activities/cloud/backup-store.ts';
+import { readSchedules } from '../../activities/cloud/kept.ts';
+import { readActiveGround } from '../../activities/cloud/zone-services.ts';
+import { findRecord, records } from '../../clients/operations/records.ts';
+import { listManifests, listManifestsFor } from '../../clients/zones/manifests.ts';
+import { readBackups } from '../../domain/etcd/catalogue.ts';
+import { changeRetention, withRules } from '../../domain/etcd/retention-record.ts';
+import { storedSecretSchema, withValue } from '../../domain/services/secret-versions.ts';
+import { readStored } from '../../domain/stored.ts';
+import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
+import { readSamples } from './stored-documents.ts';
+
+const samples = readSamples(join(import.meta.dirname, '../fixtures/releases/0.2.0/stored/'));
+const [bucket, zone, at] = ['zonewright-dev', 'zone03', '2030-01-01T00:00:00.000Z'];
+const { signal } = new AbortController();
+const BACKUPS = `zones/${zone}/backups/`;
+const RETENTION = `${BACKUPS}retention.json`;
+const MANIFEST = `zones/${zone}/manifest.json`;
+
+function sampleCloud(): MemoryCloud {
+  const cloud = memoryCloud();
+  for (const [path, text] of samples)
+    if (path.startsWith('store/')) cloud.put(path.slice('store/'.length), text);
+  return cloud;
+}
+
+const documentAt = ({ objects }: MemoryCloud, key: string): Record<string, unknown> =>
+  JSON.parse(objects.get(key)?.text ?? '');
+const amend = (cloud: MemoryCloud, key: string, fields: object): void =>
+  cloud.put(key, JSON.stringify({ ...documentAt(cloud, key), ...fields }));
+
+/** Adds an older copy of the sample backup, named `old`, and rules that keep only the newest backup. */
+function withOldBackup(): MemoryCloud {
+  const cloud = sampleCloud();
+  for (const [key, { text }] of [...cloud.objects]) {
+    const name = /backups\/([^/]+)\//.exec(key)?.[1];
+    if (name !== undefined) cloud.put(key.replaceAll(name, 'old'), text.replaceAll(name, 'old'));
+  }
+  amend(cloud, `${BACKUPS}old/backup.json`, { startedAt: '2020-01-01T00:00:00.000Z' });
+  amend(cloud, RETENTION, { rules: { last: 1, hourly: 0, daily: 0, weekly: 0 }, pins: {} });
+  return cloud;
+}
+
+const retain = ({ clients }: MemoryCloud): Promise<unknown> =>
+  new MockActivityEnvironment().run(backupsActs(clients)['backup.retain'], { bucket, zone });
+
+function warningsOf(t: TestContext): string[] {
+  const lines: string[] = [];
+  t.mock.method(process.stderr, 'write', (line: string) => lines.push(line) > 0);
+  return lines;
+}
+
+test('retention removes an old backup that it can read', async () => {
+  assert.deepEqual(await retain(withOldBackup()), { removed: ['old'] });
+});
+
+for (const file of ['backup.json', 'snapshot.json', 'proofs/later.json'])
+  for (const text of ['{"cut', '{"format":2}', '{}'])
+    test(`a backup whose ${file} is ${text} is listed as unreadable, and is kept`, async () => {
+      const cloud = withOldBackup();
+      cloud.put(`${BACKUPS}old/${file}`, text);
+      const backups = await readBackups(storeOf(cloud.clients.s3, bucket, signal), zone, Date.now());
+      assert.deepEqual(backups.map(({ state }) => state).toSorted(), ['proven', 'unreadable']);
+      assert.ok(
+        backups
+          .flatMap(({ unreadable = [] }) => unreadable)
+          .join()
+          .includes(`${BACKUPS}old/${file}`),
+      );
+      // Also once a newer backup has been proven.
+      const newest = backups.find(({ state }) => state === 'proven');
+      amend(cloud, `${newest?.folder}backup.json`, { startedAt: '2999-01-01T00:00:00.000Z' });
+      assert.deepEqual(await retain(cloud), { removed: [] });
+    });
+
+test('retention removes nothing under rules that it cannot read or does not know', async () => {
+  const cloud = withOldBackup();
+  amend(cloud, RETENTION, { rules: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 12 } });
+  assert.deepEqual(await retain(cloud), { removed: [] });
+  const atLeast = { bucket, zone, rules: { last: 1, hourly: 0, daily: 0, weekly: 0 } };
+  const retainAtLeast = backupsActs(cloud.clients)['backup.retainAtLeast'];
+  assert.deepEqual(await new MockActivityEnvironment().run(retainAtLeast, atLeast), { removed: [] });
+  cloud.put(RETENTION, '');
+  await assert.rejects(retain(cloud), /retention\.json/);
+  assert.ok(cloud.objects.has(`${BACKUPS}old/snapshot.json`));
+});
+
+test('an unreadable manifest is skipped by listings, and stops callers that need every zone', async () => {
+  const cloud = sampleCloud();
+  cloud.put('zones/zone04/manifest.json', '<html>');
+  const errors: Error[] = [];
+  const listed = await listManifests(cloud.clients, bucket, (error) => errors.push(error));
+  assert.deepEqual(
+    listed.map((manifest) => manifest.zone),
+    [zone],
+  );
+  assert.match(errors.join(), /zones\/zone04\/manifest\.json/);
+  assert.deepEqual(await listManifestsFor(cloud.clients, bucket, zone), listed);
+  await assert.rejects(listManifestsFor(cloud.clients, bucket, 'zone04.example.com'), /zone04\/manifest/);
+  await assert.rejects(listManifests(cloud.clients, bucket), /zone04\/manifest/);
+});
+
+test('an unreadable operation record is named, and the others are listed', async (t) => {
+  const cloud = sampleCloud();
+  cloud.put('operations/broken.12345678/1.json', '{');
+  const warnings = warningsOf(t);
+  const types: string[] = [];
+  for await (const { type } of records(cloud.clients, bucket, {})) types.push(type);
+  assert.deepEqual(types, ['EtcdBackupRestore']);
+  assert.match(warnings.join(), /operations\/broken\.12345678\/1\.json/);
+  await assert.rejects(findRecord(cloud.clients, bucket, 'broken'), /expected JSON/);
+});
+
+test('an unreadable schedule is named, and the others are listed', async () => {
+  const cloud = sampleCloud();
+  cloud.put('schedules/broken.json', '[]');
+  const errors: Error[] = [];
+  const schedules = await readSchedules(cloud.clients.s3, bucket, [zone], signal, (error) =>
+    errors.push(error),
+  );
+  assert.deepEqual(
+    schedules.map(({ id }) => id),
+    [`backup-${zone}`],
+  );
+  assert.match(errors.join(), /schedules\/broken\.json/);
+});
+
+test('fields of a newer release survive when a document is changed', async () => {
+  const cloud = sampleCloud();
+  const { clients } = cloud;
+  const keys = [
+    MANIFEST,
+    RETENTION,
+    'environment.json',
+    `zones/${zone}/services.json`,
+    `zones/${zone}/revisions/web.json`,
+  ];
+  for (const key of keys) amend(cloud, key, { later: true });
+  const before = new Map(cloud.objects);
+  await new MockActivityEnvironment().run(async () => {
+    const acts = manifestActs(clients, { dns: undefined as never });
+    await acts['manifest.hold']({ bucket, key: MANIFEST, operation: 'next', at, state: 'active' });
+    await changeRetention(storeOf(clients.s3, bucket, signal), zone, (record) =>
+      withRules(record, { last: 9 }),
+    );
+    await environmentActs(clients)['environment.note']({ bucket, operation: 'next', updatedAt: at });
+    const web =
+      (await readActiveGround(clients.s3, { bucket, zone }, signal)).recorded['web'] ?? assert.fail();
+    const services = { web: { ...web, spec: { ...web.spec, num_instances: 6 } } };
+    await servicesRecordActs(clients)['services.note']({
+      bucket,
+      zone,
+      at,
+      services,
+      revisedBy: { actor: 'bob', reason: '' },
+    });
+  });
+  for (const key of keys) {
+    assert.notEqual(cloud.objects.get(key)?.text, before.get(key)?.text, key);
+    assert.equal(documentAt(cloud, key)['later'], true, key);
+  }
+  assert.deepEqual(documentAt(cloud, 'environment.json'), { format: 1, later: true, updatedAt: at });
+  amend(cloud, 'secrets/token.json', { later: true });
+  const secret = readStored(
+    storedSecretSchema,
+    cloud.objects.get('secrets/token.json')?.text ?? '',
+    'the secret',
+  );
+  assert.partialDeepStrictEqual(withValue(secret, secret.values[0] ?? assert.fail(), new Set()), {
+    later: true,
+  });
+});
