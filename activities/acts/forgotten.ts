@@ -1,9 +1,12 @@
+import { Context } from '@temporalio/activity';
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import type { S3Client } from '@aws-sdk/client-s3';
+import { z } from 'zod';
 import type { CutOff } from '../../domain/cut-off.ts';
 import { operationFolder } from '../../domain/kept-text.ts';
 import { operationOf, workflowIdOf } from '../../domain/operation-id.ts';
-import { jsonOf, readObject } from '../cloud/objects.ts';
+import { readStored, skipUnreadable } from '../../domain/stored.ts';
+import { readObject } from '../cloud/objects.ts';
 import type { Effects } from '../frame/effect-types.ts';
 
 /** Whoever works on no zone makes these before anything else, and they go last. */
@@ -49,12 +52,20 @@ async function isKnown(temporal: Client, operation: string): Promise<boolean> {
   return false;
 }
 
-/** Without a record nobody knows that it has ended: another server may be at work on it. */
-async function asRecorded({ s3, bucket }: Where, operation: string, signal: AbortSignal): Promise<CutOff> {
-  const name = { bucket, key: `${operationFolder(operation)}1.json` };
-  const object = await readObject(s3, name, signal);
+const endingSchema = z.object({ type: z.string(), outcome: z.string() });
+
+/** Without a readable record nobody knows that it has ended: another server may be at work on it. */
+export async function asRecorded(
+  { s3, bucket }: Where,
+  operation: string,
+  signal: AbortSignal,
+): Promise<CutOff> {
+  const key = `${operationFolder(operation)}1.json`;
+  const reading = readObject(s3, { bucket, key }, signal).then(
+    (object) => object && readStored(endingSchema, object.text, `record "${key}"`),
+  );
+  const ending = await skipUnreadable(reading, ({ message }) => Context.current().log.warn(message));
   const about = { operation, workflowId: workflowIdOf(operation) };
-  if (object === undefined) return { ...about, type: 'unknown', outcome: 'unknown' };
-  const { type, outcome } = jsonOf(object.text, name) as { readonly type: string; readonly outcome: string };
-  return { ...about, type, outcome: outcome === 'kept' ? 'kept' : 'forgotten' };
+  if (ending === undefined) return { ...about, type: 'unknown', outcome: 'unknown' };
+  return { ...about, type: ending.type, outcome: ending.outcome === 'kept' ? 'kept' : 'forgotten' };
 }

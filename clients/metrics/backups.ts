@@ -6,7 +6,6 @@ import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { listBackups } from '../etcd/backups.ts';
 import { listManifests } from '../zones/manifests.ts';
-import { warnUnreadable } from '../unreadable.ts';
 
 /** Backups are made by the hour, and each look reads the records of all that are kept. */
 const EVERY_MS = 5 * 60_000;
@@ -43,9 +42,8 @@ export class BackupMetrics {
     if (now - this.#readAt < EVERY_MS) return;
     const { bucket } = this.#context.store;
     const found = await withAws(this.#context, async (aws) => {
-      const zones = (await listManifests(aws, bucket, warnUnreadable)).filter(
-        ({ state }) => state === 'active',
-      );
+      // An unreadable manifest fails the collector: skipping the zone would silence its backup alerts.
+      const zones = (await listManifests(aws, bucket)).filter(({ state }) => state === 'active');
       return Promise.all(
         zones.map(async (zone) => ({ zone, backups: await listBackups(aws, bucket, zone.zone) })),
       );

@@ -5,6 +5,7 @@ import { test, type TestContext } from 'node:test';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { backupsActs } from '../../activities/acts/backups.ts';
 import { environmentActs } from '../../activities/acts/environment.ts';
+import { asRecorded } from '../../activities/acts/forgotten.ts';
 import { manifestActs } from '../../activities/acts/manifests.ts';
 import { servicesRecordActs } from '../../activities/acts/services-record.ts';
 import { storeOf } from '../../activities/cloud/backup-store.ts';
@@ -12,6 +13,7 @@ import { readSchedules } from '../../activities/cloud/kept.ts';
 import { readActiveGround } from '../../activities/cloud/zone-services.ts';
 import { findRecord, records } from '../../clients/operations/records.ts';
 import { listManifests, listManifestsFor } from '../../clients/zones/manifests.ts';
+import { mayBeRemoved, type CutOff } from '../../domain/cut-off.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
 import { changeRetention, withRules } from '../../domain/etcd/retention-record.ts';
 import { storedSecretSchema, withValue } from '../../domain/services/secret-versions.ts';
@@ -118,6 +120,19 @@ test('an unreadable operation record is named, and the others are listed', async
   assert.deepEqual(types, ['EtcdBackupRestore']);
   assert.match(warnings.join(), /operations\/broken\.12345678\/1\.json/);
   await assert.rejects(findRecord(cloud.clients, bucket, 'broken'), /expected JSON/);
+});
+
+test('clean-up removes nothing of an operation whose record is unreadable', async () => {
+  const { clients, put } = memoryCloud();
+  const isRemovedWith = async (text: string): Promise<boolean> => {
+    put('operations/bake.12345678/1.json', text);
+    const read = (): Promise<CutOff> =>
+      asRecorded({ s3: clients.s3, bucket, environment: 'dev' }, 'bake.12345678', signal);
+    return mayBeRemoved((await new MockActivityEnvironment().run(read)) as CutOff);
+  };
+  assert.equal(await isRemovedWith('{"type":"BakeAmi","outcome":"done"}'), true);
+  for (const text of ['{', '{"type":"BakeAmi"}', '{"format":2,"type":"BakeAmi","outcome":"done"}'])
+    assert.equal(await isRemovedWith(text), false, text);
 });
 
 test('an unreadable schedule is named, and the others are listed', async () => {
