@@ -41,7 +41,8 @@ export async function temporalIssues(
   { places, timeoutMs, unanswered }: Look = everywhere(context),
 ): Promise<InputIssue[]> {
   const { address, authority } = temporalFromMachines(context);
-  const path = context.zoneProxy === undefined ? 'temporal.address' : 'zoneProxy.address';
+  const direct = context.temporal.fromMachines === undefined ? 'temporal.address' : 'temporal.fromMachines';
+  const path = context.zoneProxy === undefined ? direct : 'zoneProxy.address';
   const name = hostOf(address);
   const answers = await Promise.allSettled(places.map((one) => daysLeft(one, name, authority, timeoutMs)));
   const reached = answers.find(({ status }) => status === 'fulfilled') ?? answers.find(isDistrusted);
@@ -51,7 +52,8 @@ export async function temporalIssues(
     return [{ path, value, expected: 'one that is renewed before it ends: machines come back to it' }];
   }
   const { reason } = (reached ?? answers[0]) as PromiseRejectedResult;
-  const expected = `TLS with a certificate for "${name}" by an authority that machines know: ${(reason as Error).message}`;
+  const remedy = context.zoneProxy === undefined ? '; for a Temporal without TLS, set "zoneProxy"' : '';
+  const expected = `TLS with a certificate for "${name}" by an authority that machines know: ${(reason as Error).message}${remedy}`;
   const issue = { path, value: address, expected };
   return reached === undefined ? unanswered(issue) : [issue];
 }

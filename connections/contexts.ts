@@ -8,8 +8,10 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFile
 import { homedir } from 'node:os';
 import { basename, join } from 'node:path';
 import { type ContextFile, contextSchema, sandboxContextFile, sandboxHomeIn } from '../domain/context.ts';
+import { contextNotes } from '../domain/deprecated-keys.ts';
 import { parse } from '../domain/parse.ts';
 import { parseYaml } from '../domain/yaml.ts';
+import { noteDeprecated } from './deprecation.ts';
 import { ClientError, EXIT } from './errors.ts';
 
 export interface ZonewrightContext extends ContextFile {
@@ -17,8 +19,9 @@ export interface ZonewrightContext extends ContextFile {
 }
 
 /** Temporal as borders of zones reach it, and what they know it by. */
-export function temporalFromMachines({ temporal: { address, namespace }, zoneProxy }: ContextFile) {
-  if (zoneProxy === undefined) return { address, namespace };
+export function temporalFromMachines({ temporal, zoneProxy }: ContextFile) {
+  const { address, namespace, fromMachines = address } = temporal;
+  if (zoneProxy === undefined) return { address: fromMachines, namespace };
   const authority =
     zoneProxy.caFile === undefined ? {} : { authority: readFileSync(zoneProxy.caFile, 'utf8') };
   return { address: zoneProxy.address, namespace, ...authority };
@@ -108,12 +111,23 @@ function fileContext(name: string): ZonewrightContext {
 
 function readContext(name: string, path: string): ZonewrightContext {
   const where = `context "${name}" (${path})`;
-  return { name, ...parse(contextSchema, parseYaml(readFileSync(path), where), where) };
+  const context = parse(contextSchema, parseYaml(readFileSync(path), where), where);
+  for (const note of contextNotes(name, context.temporal)) noteDeprecated(note);
+  return { name, ...context };
 }
 
-/** A run of an operation in the Temporal UI; undefined where the context knows none. */
+/**
+ * A run of an operation in the Temporal UI; undefined where the context knows none.
+ *
+ * @param fallbackUi used if the context has no `temporal.ui`
+ */
 export const uiLink = (
-  { temporal: { ui, namespace } }: ZonewrightContext,
+  { temporal }: ZonewrightContext,
   { id, runId }: { readonly id: string; readonly runId: string },
-): string | undefined =>
-  ui && `${ui.replace(/\/$/, '')}/namespaces/${namespace}/workflows/${encodeURIComponent(id)}/${runId}`;
+  fallbackUi?: string,
+): string | undefined => {
+  const { ui = fallbackUi, namespace } = temporal;
+  return (
+    ui && `${ui.replace(/\/$/, '')}/namespaces/${namespace}/workflows/${encodeURIComponent(id)}/${runId}`
+  );
+};

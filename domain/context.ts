@@ -1,6 +1,7 @@
 /** A context: what a process must know to reach an environment. People write them as files, the sandbox its own. */
 import { z } from 'zod';
 import { peopleSchema } from './access.ts';
+import { deprecatedTemporalKeys } from './deprecated-keys.ts';
 import { REGION } from './partitions.ts';
 import { WORKER_ROLES } from './policy-hosts.ts';
 import { ZONES } from './zone/addresses.ts';
@@ -35,13 +36,16 @@ export const contextSchema = z.strictObject({
         description:
           "Without TLS, also to another computer: for networks that are nobody else's, as in docker-compose.yml.",
       }),
+      ...deprecatedTemporalKeys(hostAndPort),
     })
     .superRefine(({ address, tls, apiKeyFile, plaintext }, context) => {
       const expected = (message: string) => context.addIssue({ code: 'custom', path: ['tls'], message });
       if (tls === undefined && apiKeyFile !== undefined)
         expected('"{}" at least: a key is sent to nobody in clear');
       else if (tls === undefined && plaintext !== true && !OWN.test(address))
-        expected('"{}" at least: whoever reaches Temporal can do anything');
+        expected(
+          '"{}" at least: whoever reaches Temporal can do anything. On a private network, "temporal.plaintext: true" allows it without TLS',
+        );
     }),
   zoneProxy: z
     .strictObject({

@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import { loadContext } from '../connections/contexts.ts';
 import { ClientError, EXIT } from '../connections/errors.ts';
+import { withImpliedKeeper } from './deprecated-hosts.ts';
 import { HOSTS, runWorkers, type Host } from './host.ts';
 
 const isHost = (name: string): name is Host => (HOSTS as readonly string[]).includes(name);
@@ -27,5 +28,11 @@ export async function run(args: readonly string[]): Promise<void> {
   }
   if (values.record !== undefined) process.env['ZONEWRIGHT_RECORD'] = values.record;
   const metrics = values.metrics ?? (process.env['ZONEWRIGHT_METRICS'] || undefined);
-  await runWorkers({ context: loadContext(), hosts, takesOver: values['take-over'], metrics });
+  const context = loadContext();
+  await runWorkers({
+    context,
+    hosts: withImpliedKeeper(hosts, context),
+    takesOver: values['take-over'],
+    metrics,
+  });
 }

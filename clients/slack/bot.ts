@@ -90,7 +90,7 @@ export class SlackBot {
       channelId: policy.channel,
       botId,
       channel: new Channel(slack, policy.channel, this.#stop.signal, spaceMs),
-      link: (run) => uiLink(session.context, run),
+      link: (run) => uiLink(session.context, run, policy.temporalUi),
       onError: (what, error) =>
         log(`error: ${what}: ${error instanceof Error ? error.message : String(error)}`),
       ...(stepsMs === undefined ? {} : { stepsMs }),

@@ -1,9 +1,11 @@
 /** Who may do what from Slack. Nobody may do anything but those whom the policy file lists. */
 import { existsSync, readFileSync } from 'node:fs';
 import { z } from 'zod';
+import { deprecatedPolicyKeys, policyNotes } from '../../domain/deprecated-keys.ts';
 import { operations } from '../../domain/operations.ts';
 import { parse } from '../../domain/parse.ts';
 import { parseYaml } from '../../domain/yaml.ts';
+import { noteDeprecated } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 
 const typeNames = Object.keys(operations);
@@ -31,6 +33,7 @@ export const policySchema = z.strictObject({
   /** Folder of the recipes that `image bake` may name. */
   recipes: z.string().min(1).exactOptional(),
   rules: z.array(rule),
+  ...deprecatedPolicyKeys,
 });
 export type SlackPolicy = z.output<typeof policySchema>;
 export type Permission = 'start' | 'decide';
@@ -44,7 +47,9 @@ export function readPolicy(file: string): SlackPolicy {
     throw new ClientError(EXIT.usage, `Cannot read the policy of the Slack bot: there is no "${file}"`);
   }
   const where = `the Slack policy "${file}"`;
-  return parse(policySchema, parseYaml(readFileSync(file), where), where);
+  const policy = parse(policySchema, parseYaml(readFileSync(file), where), where);
+  for (const note of policyNotes(policy)) noteDeprecated(note);
+  return policy;
 }
 
 /** True where one of the rules lets this person do it. `groups` are the ids of the groups they are a member of. */

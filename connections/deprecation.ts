@@ -1,0 +1,8 @@
+const printed = new Set<string>();
+
+/** Prints a deprecation note on stderr, once per process. Not for workflow code, which would print it at every replay. */
+export function noteDeprecated(note: string): void {
+  if (printed.has(note)) return;
+  printed.add(note);
+  process.stderr.write(`deprecated: ${note}\n`);
+}

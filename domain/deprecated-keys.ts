@@ -1,0 +1,28 @@
+/** Keys of contexts and Slack policies that an earlier release had. They still work; `docs/upgrading.md` lists them. */
+import { z } from 'zod';
+
+const FROM_MACHINES = 'use "zoneProxy.address"';
+const TEMPORAL_UI = 'use "temporal.ui" in the context';
+
+/** Part of `temporal` in a context. */
+export const deprecatedTemporalKeys = (address: z.ZodString) => ({
+  fromMachines: address.exactOptional().meta({
+    deprecated: true,
+    description: `Deprecated: ${FROM_MACHINES}. The address at which borders reach Temporal, if there is no proxy.`,
+  }),
+});
+
+export const deprecatedPolicyKeys = {
+  temporalUi: z
+    .url('a URL, e.g. "https://temporal.example.com"')
+    .exactOptional()
+    .meta({ deprecated: true, description: `Deprecated: ${TEMPORAL_UI}.` }),
+};
+
+export const contextNotes = (name: string, temporal: { readonly fromMachines?: string }): string[] =>
+  temporal.fromMachines === undefined
+    ? []
+    : [`"temporal.fromMachines" in context "${name}": ${FROM_MACHINES}`];
+
+export const policyNotes = (policy: { readonly temporalUi?: string }): string[] =>
+  policy.temporalUi === undefined ? [] : [`"temporalUi" in the Slack policy: ${TEMPORAL_UI}`];
