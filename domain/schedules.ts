@@ -55,9 +55,13 @@ const CLEANING_MS = 5 * MINUTE;
 /** Of its interval, after which Temporal ends an operation: none may be at work when the next begins. */
 const RUN_TIMEOUT = 0.95;
 
+/** Below this an operation cannot end, clean up and say so before the next begins. */
+export const SHORTEST_MS = 10 * MINUTE;
+
 /** How long an operation may take by its own deadlines, and after which Temporal ends it without a word. */
 export const limitsOf = (everyMs: number) => {
-  const runMs = Math.floor(everyMs * RUN_TIMEOUT);
+  // A shorter interval must not shorten the operation: Temporal skips the starts that would overlap it.
+  const runMs = Math.floor(Math.max(everyMs, SHORTEST_MS) * RUN_TIMEOUT);
   return { runMs, limitMs: runMs - CLEANING_MS };
 };
 

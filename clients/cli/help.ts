@@ -16,6 +16,11 @@ function find(command: Command, [word, ...rest]: readonly string[]): Command {
   const found = command.commands.find((one) => one.name() === word);
   if (found !== undefined) return find(found, rest);
   throw new ClientError(EXIT.usage, `There is no command "${word}"`, {
-    expectation: command.commands.map((one) => one.name()).join(', ') || `nothing after "${command.name()}"`,
+    expectation:
+      command
+        .createHelp()
+        .visibleCommands(command)
+        .map((one) => one.name())
+        .join(', ') || `nothing after "${command.name()}"`,
   });
 }

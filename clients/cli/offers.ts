@@ -66,7 +66,9 @@ const nameOf = (one: Option | Argument): string =>
   'flags' in one ? (/<([\w-]+)/.exec(one.flags)?.[1] ?? '') : one.name();
 
 const optionsOf = ({ options }: Command): Offer[] => [
-  ...options.flatMap(({ long, description }) => (long ? [{ word: long, about: description }] : [])),
+  ...options.flatMap(({ long, description, hidden }) =>
+    long && !hidden ? [{ word: long, about: description }] : [],
+  ),
   { word: '--help', about: 'say more' },
 ];
 
@@ -76,7 +78,10 @@ async function wordsFor(
   given: Typed['given'],
 ): Promise<readonly Offer[] | 'files'> {
   if (command.commands.length > 0)
-    return command.commands.map((verb) => ({ word: verb.name(), about: verb.description() }));
+    return command
+      .createHelp()
+      .visibleCommands(command)
+      .map((verb) => ({ word: verb.name(), about: verb.description() }));
   if (next === undefined) return optionsOf(command);
   const words = next.argChoices ?? (await valuesOf(nameOf(next), given));
   return words === 'files' ? words : words.map((word) => ({ word, about: '' }));

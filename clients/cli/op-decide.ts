@@ -1,5 +1,5 @@
 /** `zonewright op decide`, `pause`, `resume`, `abort`: telling an operation what to do. */
-import type { Command } from 'commander';
+import type { Command, CommandOptions } from 'commander';
 import { personName } from '../../domain/people.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { hasEnded } from '../../domain/states.ts';
@@ -27,12 +27,14 @@ export function addDecideCommands(op: Command): void {
         decide(output, id, choice, options),
       ),
     );
-  for (const choice of SHORTHANDS) {
-    withQuestion(op.command(choice).argument('<operation>'))
-      .description(`decide ${choice}`)
-      .action(verb((output, id: string, options: DecideOptions) => decide(output, id, choice, options)));
-  }
+  for (const choice of SHORTHANDS) addChoiceCommand(op, choice);
 }
+
+/** Adds `op <choice> <operation>`, short for `op decide <operation> <choice>`. */
+export const addChoiceCommand = (op: Command, choice: string, settings: CommandOptions = {}): Command =>
+  withQuestion(op.command(choice, settings).argument('<operation>'))
+    .description(`decide ${choice}`)
+    .action(verb((output, id: string, options: DecideOptions) => decide(output, id, choice, options)));
 
 const withQuestion = (command: Command): Command =>
   command

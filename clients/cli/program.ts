@@ -5,6 +5,7 @@ import { addAwsCommands } from './aws.ts';
 import { addCompletionCommand } from './completion.ts';
 import { addContextCommands } from './context.ts';
 import { addDashboardCommand } from './dashboard.ts';
+import { addDeprecatedSpellings } from './deprecated.ts';
 import { addDoctorCommand } from './doctor.ts';
 import { addEtcdCommands } from './etcd.ts';
 import { addHelpCommand } from './help.ts';
@@ -61,6 +62,7 @@ export function buildProgram(): Command {
     .version(project.version, '--version', 'print the version')
     .showHelpAfterError('(--help says more)');
   for (const add of NOUNS) add(program, buildProgram);
+  addDeprecatedSpellings(program);
   for (const command of commandsOf(program)) settle(command);
   return program;
 }

@@ -3,6 +3,7 @@ import { WorkflowNotFoundError } from '@temporalio/client';
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
 import { operationOf } from '../../domain/operation-id.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { describeByDeprecatedId } from './deprecated-ids.ts';
 
 /** Of `roll-zone03-web.c2ca84dc` the workflow id and the end of its first run's id. */
 const ONE_RUN = /^(.+)\.([0-9a-f]{8})$/;
@@ -33,6 +34,8 @@ export async function describeWorkflow(
   } catch (error) {
     if (!(error instanceof WorkflowNotFoundError)) throw error;
   }
+  const proof = runId === undefined ? await describeByDeprecatedId(client, name) : undefined;
+  if (proof !== undefined) return proof;
   throw new UnknownOperation(name);
 }
 

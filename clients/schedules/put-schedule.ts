@@ -1,14 +1,15 @@
 /** Operations that begin by themselves: Temporal's schedules, as far as they are ours. */
 import { ScheduleAlreadyRunning, type Client } from '@temporalio/client';
+import { noteDeprecated } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { duration, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
-import { limitsOf, scheduleOptions, type KeptSchedule } from '../../domain/schedules.ts';
+import { limitsOf, scheduleOptions, SHORTEST_MS, type KeptSchedule } from '../../domain/schedules.ts';
 import type { OperationRequest } from '../requests/request.ts';
 import type { Asker } from '../requests/start-options.ts';
 
-/** Below this an operation cannot end, clean up and say so before the next begins. */
-const SHORTEST_MS = 10 * MINUTE;
+/** Backups could be scheduled this often in 0.1.0. */
+const DEPRECATED_BACKUP_INTERVAL_MS = 5 * MINUTE;
 
 /**
  * Lets an operation begin by itself at an interval, instead of now. Makes the schedule, or changes the one that is
@@ -27,7 +28,11 @@ export async function putSchedule(
   const startedBy: readonly string[] = operations[type].startedBy;
   if (!startedBy.includes('schedule'))
     throw new ClientError(EXIT.refused, `Cannot schedule "${id}": only persons may start ${type}`);
-  if (everyMs < SHORTEST_MS) {
+  if (type === 'EtcdBackupRestore' && everyMs >= DEPRECATED_BACKUP_INTERVAL_MS && everyMs < SHORTEST_MS) {
+    noteDeprecated(
+      `--every below ${duration(SHORTEST_MS)}: a backup is skipped while the previous one still runs`,
+    );
+  } else if (everyMs < SHORTEST_MS) {
     throw new ClientError(EXIT.usage, `Cannot start "${id}" every ${duration(everyMs)}`, {
       expectation: `an interval of at least ${duration(SHORTEST_MS)}`,
     });

@@ -92,6 +92,15 @@ test('a schedule starts what its row lets it start, with the input that the oper
   assert.deepEqual([actor, reason, limitMs], ['schedule:prove-3', 'bits rot', 3_120_000]);
 });
 
+test('backups can be scheduled every five minutes, as in 0.1.0, with the time limit of ten', async () => {
+  const backup = operationRequest({ ...shown, type: 'EtcdBackupRestore', id: 'backup-5m', input: zone });
+  await assert.rejects(putSchedule(client, backup, 299_000, {}), refused(/Cannot start "backup-5m" every/));
+  await putSchedule(client, backup, 300_000, {});
+  const { action, spec } = await client.schedule.getHandle('backup-5m').describe();
+  const { limitMs } = parse(operations.EtcdBackupRestore.input, action.args?.[0], 'what is started');
+  assert.deepEqual([spec.intervals?.[0]?.every, limitMs], [300_000, 270_000]);
+});
+
 test('a wrong value of an option is named with what is expected', () => {
   assert.throws(
     () => optionsOf({ 'on-failure': 'pray', 'question-deadline': 'soon', 'if-free': 'zone03' }),

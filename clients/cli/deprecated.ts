@@ -1,0 +1,56 @@
+/** Commands, flags and values that an earlier release had. They work, print a note on stderr, and are hidden from help. */
+import { Option, type Command } from 'commander';
+import { noteDeprecated } from '../../connections/deprecation.ts';
+import { OUTCOMES } from '../../domain/states.ts';
+import { addChoiceCommand } from './op-decide.ts';
+
+export function addDeprecatedSpellings(program: Command): void {
+  addOpSkip(commandAt(program, 'op'));
+  acceptOutcomeAsState(commandAt(program, 'op', 'list'));
+  acceptZoneFlag(commandAt(program, 'service', 'list'));
+}
+
+function commandAt(program: Command, ...path: readonly string[]): Command {
+  return path.reduce((parent, name) => {
+    const command = parent.commands.find((one) => one.name() === name);
+    if (command === undefined) throw new TypeError(`Cannot find command "${path.join(' ')}"`);
+    return command;
+  }, program);
+}
+
+function addOpSkip(op: Command): void {
+  addChoiceCommand(op, 'skip', { hidden: true }).hook('preAction', () =>
+    noteDeprecated('"op skip": use "op decide <operation> skip"'),
+  );
+}
+
+const isOutcome = (value: unknown): boolean => OUTCOMES.some((outcome) => outcome === value);
+
+/** `op list --state done`. Help keeps listing the open states only. */
+function acceptOutcomeAsState(list: Command): void {
+  const state = list.options.find(({ long }) => long === '--state');
+  const parseOpenState = state?.parseArg;
+  if (state === undefined || parseOpenState === undefined)
+    throw new TypeError('Cannot find the choices of "op list --state"');
+  state.argParser((value: string, previous: string) =>
+    isOutcome(value) ? value : parseOpenState(value, previous),
+  );
+  list.hook('preAction', () => {
+    const value = list.getOptionValue('state') as string | undefined;
+    if (!isOutcome(value)) return;
+    noteDeprecated(`"op list --state ${value}": use --outcome`);
+    list.setOptionValue('outcome', value).setOptionValue('state', undefined);
+  });
+}
+
+/** `service list --zone zone03` */
+function acceptZoneFlag(list: Command): void {
+  list.addOption(new Option('--zone <zone>').hideHelp()).hook('preAction', () => {
+    const zone = list.getOptionValue('zone') as string | undefined;
+    if (zone === undefined) return;
+    noteDeprecated('"service list --zone <zone>": use "service list <zone>"');
+    if ((list.processedArgs[0] ?? zone) !== zone)
+      list.error(`error: --zone ${zone} contradicts the argument ${list.processedArgs[0]}`);
+    list.processedArgs[0] = zone;
+  });
+}
