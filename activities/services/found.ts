@@ -1,6 +1,7 @@
 import type { Definition } from '../../domain/discovery/values.ts';
 import { numbersOf } from '../../domain/services/instances.ts';
 import { NAMESPACE } from '../../domain/services/objects.ts';
+import { MACHINE_NAMES_RESERVED } from '../../domain/services/deprecated.ts';
 import { laterAttributes } from '../../domain/services/known-attributes.ts';
 import type { Generation } from '../../domain/services/record.ts';
 import type { ServicesAccess } from './access.ts';
@@ -46,6 +47,6 @@ export async function lookAtService(
       .filter(({ spec }) => names.has(spec?.scaleTargetRef.name ?? ''))
       .map(({ metadata }) => metadata?.name ?? ''),
     ...(frozenSince === undefined ? {} : { frozenSince }),
-    known: laterAttributes(),
+    known: [...laterAttributes(), MACHINE_NAMES_RESERVED],
   };
 }

@@ -79,6 +79,12 @@ async function drainedBy(
   );
 }
 
+function hostVolumesLines({ spec: before }: ZoneManifest, { spec: after }: UpdateRequest): string[] {
+  const wanted = after.hostVolumes ?? [];
+  if (isSame(before.hostVolumes ?? [], wanted)) return [];
+  return [`hostVolumes becomes: ${wanted.join(', ') || 'none'}`];
+}
+
 function requestOf(
   manifest: ZoneManifest,
   wanted: UpdateRequest,
@@ -91,14 +97,15 @@ function requestOf(
   const { rules, moves, hash } = plan;
   const isSo =
     rules.length + moves.length + plan.labels.length === 0 && (plan.watch ?? plan.tags) === undefined;
+  const machines = isSo
+    ? `${domain} is as the file says, by its manifest; "zonewright zone drift ${zone}" compares that with what is there`
+    : updateText(plan, manifest, consequences);
   const isDone = isSo && isSame(manifest.spec, wanted.spec);
   return operationRequest({
     type: 'UpdateZone',
     id: `update-${zone}`,
     question: `Change ${domain}?`,
-    plan: isSo
-      ? `${domain} is as the file says, by its manifest; "zonewright zone drift ${zone}" compares that with what is there`
-      : updateText(plan, manifest, consequences),
+    plan: [machines, ...hostVolumesLines(manifest, wanted)].join('\n'),
     picture: () => drawPlan(wanted.spec, fatesOf(plan, manifest)),
     document: { ...plan, ...consequences },
     hash,

@@ -1,6 +1,8 @@
+import { noteDeprecated } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
 import { imageName } from '../../domain/services/attributes.ts';
+import { servicesNotes, withoutIdleServices } from '../../domain/services/deprecated.ts';
 import type { ServiceSpec } from '../../domain/services/service.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec.ts';
 import { nearestWord } from '../../domain/spelling.ts';
@@ -11,8 +13,11 @@ import { readYamlFile } from '../yaml-file.ts';
  *
  * @throws {InvalidInput} naming file, path, value and what was expected
  */
-export const readServices = async (path: string): Promise<ServicesSpec> =>
-  parse(servicesSchema, await readYamlFile(path, 'the services'), path);
+export async function readServices(path: string): Promise<ServicesSpec> {
+  const written = await readYamlFile(path, 'the services');
+  for (const note of servicesNotes(written)) noteDeprecated(`${path}: ${note}`);
+  return parse(servicesSchema, withoutIdleServices(written), path);
+}
 
 /**
  * The same service with other images.

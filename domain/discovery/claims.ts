@@ -3,7 +3,6 @@
  * machines have themselves. Files, plans, definitions and the projector all ask here.
  */
 
-import { isMachineName } from './names.ts';
 import type { Definition, ServiceView } from './values.ts';
 
 /** How a service is reached beside its own name: part of its definition. */
@@ -71,9 +70,7 @@ export function clashes(
     ...clash(
       'service',
       service,
-      borderOf(service) ??
-        (isMachineName(service) ? 'that of the zone’s machines' : undefined) ??
-        holderOf((reach) => reach.publicNames.some((name) => labelOf(name) === service)),
+      borderOf(service) ?? holderOf((reach) => reach.publicNames.some((name) => labelOf(name) === service)),
     ),
     ...publicNames.flatMap((name) => {
       const label = labelOf(name);

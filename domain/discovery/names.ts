@@ -23,7 +23,7 @@ const ROUTER = 'router';
 /** What everybody calls the node that it runs on: that node's own DNS answers it, and no record. */
 export const OWN_NODE = 'node';
 
-/** Names that machines have, which no service may take. */
+/** Names that machines have. A service that is called so gets no record under that name. */
 export const isMachineName = (label: string): boolean => MACHINE.test(label);
 const MACHINE = new RegExp(`^((${ROLES.join('|')})(-\\d+)?|i-[0-9a-f]+|${ROUTER}|${OWN_NODE})$`);
 
@@ -55,11 +55,11 @@ export function nameRecords(
   for (const [service, view] of services) {
     const containers = Object.entries(definitions.get(service)?.containers ?? {})
       .map(([container, port]) => [`${service}-${container}`, port] as const)
-      .filter(([name]) => !taken.has(name));
+      .filter(([name]) => !taken.has(name) && !isMachineName(name));
     for (const [name] of containers) taken.add(name);
     for (const number of numbersOf(view)) {
       const [host = '', port] = (view.hosts[number] ?? '').split(':');
-      record(`${service}/${number}`, host, Number(port));
+      if (!isMachineName(service)) record(`${service}/${number}`, host, Number(port));
       for (const [name, own] of containers) record(`${name}/${number}`, host, own);
     }
   }

@@ -1,6 +1,5 @@
 import { mountOf } from './attributes.ts';
 import { CREDENTIALS_TARGET, EXTRA_NAME, sidesOf } from './credentials.ts';
-import { optionsOfDocker } from './docker-options.ts';
 import { secretsDisagree } from './secrets-agreement.ts';
 import type { ServiceSpec } from './service.ts';
 import { taken } from './taken.ts';
@@ -33,7 +32,6 @@ const withinService = (spec: ServiceSpec): Disagreement[] => [
   ...encrypted(spec),
   ...credentials(spec),
   ...secretsDisagree(spec),
-  ...optionsOfDocker(spec),
   ...(typeof spec.num_instances === 'number' && (spec.min_available ?? 0) > spec.num_instances
     ? [{ path: ['min_available'], message: `at most num_instances, ${spec.num_instances}` }]
     : []),

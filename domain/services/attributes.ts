@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { text, wholeNumber } from '../zone/fields.ts';
+import { hostPath, isPath } from '../zone/host-paths.ts';
 
 /** Parts of a service in `services.yml`, each with the attributes and defaults that its documentation gives it. */
 
@@ -18,37 +19,16 @@ export const imageName = text(
   'the name of a container image, e.g. "registry.example.com/web:2" (lower case, tag after ":")',
 );
 
-/** What of a machine its containers may see: programs and libraries, and folders that are made for it. */
-const OPEN = ['/srv', '/mnt', '/usr/bin', '/usr/lib', '/usr/lib64', '/usr/local', '/usr/share'];
-/** Where they may write; all else of a machine runs as root, or is read by who does. */
-const WRITABLE = ['/srv', '/mnt'];
-const within = (path: string, folders: readonly string[]): boolean =>
-  folders.some((folder) => path === folder || path.startsWith(`${folder}/`));
-export const isPath = (path: string): boolean =>
-  /^(\/[^/\0]+)+$/.test(path) && path.split('/').every((part) => part !== '..' && part !== '.');
-
 /** Path in the container, and whether it may write there: `/data` or `/data:rw`. */
 export function mountOf(target: string): { readonly mountPath: string; readonly readOnly: boolean } {
   const readOnly = !target.endsWith(':rw');
   return { mountPath: readOnly ? target : target.slice(0, -':rw'.length), readOnly };
 }
 
-const sourcePath = z
-  .string()
-  .refine(isPath, { error: 'an absolute path without "..", e.g. "/srv/data"' })
-  .refine((path) => within(path, OPEN), { error: `a path of the machine in ${OPEN.join(', ')}` });
 const targetPath = z.string().refine((target) => isPath(mountOf(target).mountPath), {
   error: 'an absolute path in the container, e.g. "/data", or "/data:rw" to write there',
 });
-const volumes = z.record(sourcePath, targetPath).superRefine((all, context) => {
-  for (const [source, target] of Object.entries(all))
-    if (!mountOf(target).readOnly && !within(source, WRITABLE))
-      context.addIssue({
-        code: 'custom',
-        path: [source],
-        message: `no ":rw": containers write to ${WRITABLE.join(' and ')} only`,
-      });
-});
+const volumes = z.record(hostPath, targetPath);
 
 /** Set in every container; see `objects.ts`. */
 export const OWN_VARIABLES = 'ZONEWRIGHT_';
@@ -94,7 +74,10 @@ export const container = z.strictObject({
   docker_options: z
     .union([z.string(), z.array(z.string())])
     .optional()
-    .meta({ description: 'Refused: nothing runs docker. What most options are for has an attribute here.' }),
+    .meta({
+      deprecated: true,
+      description: 'Deprecated: has no effect. Most options have an attribute of their own.',
+    }),
   args: z
     .union([z.array(z.string()), z.string()])
     .optional()

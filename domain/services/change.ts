@@ -6,6 +6,7 @@ import { changesText } from './difference.ts';
 import type { ServicesGround } from './ground.ts';
 import { instancesText } from './instances.ts';
 import { mustBeKnown } from './known-attributes.ts';
+import { isLegacyDefinition, isLegacyVersion, isUnchangedLegacy, LEGACY_WARNING } from './legacy.ts';
 import { nodesText, placeMore } from './placement.ts';
 import type { Placement } from '../resources/service-placement.ts';
 import { generationsOf, type Generation, type Running } from './record.ts';
@@ -22,6 +23,7 @@ import type { RollOptions, RollPlan, RollRequest } from './roll.ts';
 import { isSame } from '../same.ts';
 import type { ServiceSpec } from './service.ts';
 import { shapeOf, versionOf, type HealthCheck, type ServiceDefinition } from './shape.ts';
+import { mustNotPassForMachines, withoutDefaultSoak } from './deprecated.ts';
 
 /** What somebody wants of one service. */
 export interface ServiceWish {
@@ -52,6 +54,7 @@ export const changeRequest = (
 ): ChangeRequest => ({
   ...wish,
   ...{ zone: ground.zone, domain: ground.publicDomain ?? ground.domain, images: ground.images },
+  hostVolumes: ground.hostVolumes,
   hasServicesAuthority: ground.hasServicesAuthority,
   isMonitored: ground.isMonitored,
   running: running?.generations ?? [],
@@ -92,13 +95,16 @@ export const isRoll = (change: ServiceChange): change is RollPlan => 'next' in c
  * @returns `undefined` when exactly what the specification asks for runs
  * @throws {InvalidInput} when nothing would run, or nowhere
  */
-export function planChange(request: ChangeRequest): ServiceChange | undefined {
+export function planChange(given: ChangeRequest): ServiceChange | undefined {
+  const request = { ...given, options: withoutDefaultSoak(given.options, given.spec) };
   const { zone, service, spec, running, known, restart = false } = request;
   mustBeKnown(zone, service, spec, known);
+  mustNotPassForMachines(service, spec, known);
   const [only, ...others] = generationsOf(running).filter(({ count }) => count > 0);
   if (only === undefined || others.length > 0 || restart) return planRoll(request);
-  const stays =
-    only.version === versionOf(shapeOf(spec)) && (!request.placedAt || placementFor(request, only));
+  const isCurrent =
+    only.version === versionOf(shapeOf(spec)) || isUnchangedLegacy(only, spec, request.specified);
+  const stays = isCurrent && (!request.placedAt || placementFor(request, only));
   return stays ? adjustment(request, only) : planRoll(request);
 }
 
@@ -114,8 +120,8 @@ export function mustChange(request: ChangeRequest): ServiceChange {
   const change = planChange(request);
   if (change) return change;
   const { zone, service, spec, running } = request;
-  const version = versionOf(shapeOf(spec));
   const [only] = running.filter(({ count }) => count > 0);
+  const version = only?.version ?? versionOf(shapeOf(spec));
   const count = only?.count ?? 0;
   throw new ZonewrightError(
     'Conflict',
@@ -132,7 +138,10 @@ function adjustment(request: ChangeRequest, runs: Generation): Adjustment | unde
   // Fewer may stay where none could be started.
   if (count > runs.count || count === 0) mustRunSomewhere(request);
   const definition = definitionIn(service, spec, request.domain);
-  if (count === runs.count && isSame(definition, definedAs) && isSame(spec, specified)) return undefined;
+  const isDefined =
+    isSame(definition, definedAs) ||
+    (isLegacyVersion(runs, spec) && isLegacyDefinition(definedAs, definition));
+  if (count === runs.count && isDefined && isSame(spec, specified)) return undefined;
   const plan = {
     ...{ zone, service, spec, runs, count, definition, options },
     batches: count > runs.count ? batchesOf(service, count - runs.count, batch) : [],
@@ -160,7 +169,10 @@ export const ended = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Gene
 /** @param specified as the service was specified last */
 export function changeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
   const differences = changesText(specified, change.spec).map((line) => `  ${line}`);
-  if (isRoll(change)) return [rollText(change), ...differences].join('\n');
+  if (isRoll(change)) {
+    const isLegacy = specified !== undefined && change.old.some((one) => isLegacyVersion(one, specified));
+    return [rollText(change), ...differences, ...(isLegacy ? [`  ${LEGACY_WARNING}`] : [])].join('\n');
+  }
   const { service, runs, minAvailable, spec, placement } = change;
   const [more, fewer] = [added(change), ended(change)];
   const stay = { ...runs, count: runs.count - fewer.count };

@@ -25,6 +25,10 @@ export interface Conduct {
 
 const SOAK_SECONDS = 10;
 
+/** How long a roll soaks if its options do not say. */
+export const defaultSoakSeconds = (strategy: ServiceStrategy | undefined): number =>
+  strategy?.soak_seconds ?? SOAK_SECONDS;
+
 export interface ConductRequest {
   readonly service: string;
   readonly strategy: ServiceStrategy | undefined;
@@ -51,7 +55,7 @@ export function conductOf({ service, strategy = {}, options, count, old }: Condu
     ...(strategy.gate ? { gate: strategy.gate } : {}),
     ...(isTight ? { moves: movesOf(service, count, old, room) } : {}),
     least: count - room.missing,
-    soakSeconds: options.soakSeconds ?? strategy.soak_seconds ?? SOAK_SECONDS,
+    soakSeconds: options.soakSeconds ?? defaultSoakSeconds(strategy),
     ...(strategy.on_failure === 'roll-back' ? { onFailure: strategy.on_failure } : {}),
   };
 }

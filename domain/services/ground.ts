@@ -24,6 +24,8 @@ export interface ServicesGround {
   readonly publicPorts: readonly number[];
   /** Which images it runs. */
   readonly images?: ImageRules;
+  /** Folders that its services may mount beyond the usual ones. */
+  readonly hostVolumes?: readonly string[];
   /** Whether it has the authority that signs for services: earlier versions made zones without. */
   readonly hasServicesAuthority?: boolean;
   /** Whether it has a Prometheus of its own that sees all requests: each border has one, which asks its own router. */
@@ -45,6 +47,7 @@ export function groundOf(manifest: ZoneManifest, record: ServicesRecord | undefi
     workers: made.flatMap(workerOf),
     publicPorts: spec.border.publicPorts,
     images: spec.containerImages,
+    ...(spec.hostVolumes && { hostVolumes: spec.hostVolumes }),
     hasServicesAuthority: made.some(({ step }) => step === authorityStep(SERVICES_AUTHORITY)),
     isMonitored: spec.monitoring === true && spec.border.count === 1,
     ...{ recorded, recordedAt },

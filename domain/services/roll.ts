@@ -5,6 +5,7 @@ import { credentialText } from './credentials.ts';
 import { mustNeedNone } from './given.ts';
 import { statefulSet } from './objects.ts';
 import type { ImageRules } from '../zone/image-rules.ts';
+import { mustMountAllowedPaths } from './host-volumes.ts';
 import { mustBeAllowed } from './images.ts';
 import { instancesText } from './instances.ts';
 import { mustHaveWorkers } from './enough-workers.ts';
@@ -47,6 +48,8 @@ export interface RollRequest {
   readonly options: RollOptions;
   /** Of the zone. */
   readonly images?: ImageRules | undefined;
+  /** Of the zone. */
+  readonly hostVolumes?: readonly string[] | undefined;
   /** Of the zone; services with credentials need it. */
   readonly hasServicesAuthority?: boolean | undefined;
   /** Whether the zone has a Prometheus of its own; gates that name none need it. */
@@ -148,6 +151,7 @@ export function mustRunSomewhere(request: RollRequest): void {
   const { zone, service, spec, workers, images } = request;
   const { hasServicesAuthority = false, isMonitored = false } = request;
   mustBeAllowed(service, spec, images);
+  mustMountAllowedPaths(service, spec, request.hostVolumes);
   if (!hasServicesAuthority) mustNeedNone(zone, service, spec);
   mustHaveVersions(service, spec);
   if (!isMonitored) mustBeMeasured(service, spec.strategy);

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { SERVICE_NAME } from '../discovery/keys.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import { text } from '../zone/fields.ts';
-import { isPath } from './attributes.ts';
+import { isPath } from '../zone/host-paths.ts';
 import { UNIT_USER } from './unit.ts';
 
 export const secretName = text(

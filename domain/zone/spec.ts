@@ -3,6 +3,7 @@ import { httpsSchema } from './https.ts';
 import { imageRules } from './image-rules.ts';
 import { EVEN_IF_WRONG, wrongKeys } from '../parse.ts';
 import { REGION } from '../partitions.ts';
+import { hostPath } from './host-paths.ts';
 import { AVAILABILITY_ZONES, ENVIRONMENTS, ZONES } from './addresses.ts';
 import { aclSchema } from './acl.ts';
 import { alertsSchema } from './alerts.ts';
@@ -126,6 +127,10 @@ const fields = z.strictObject({
   https: httpsSchema,
   signIn: signInSchema,
   containerImages: imageRules,
+  hostVolumes: z.array(hostPath).optional().meta({
+    description:
+      'Further folders of worker nodes that services may mount, also with ":rw". A service that writes where root reads can take over the node.',
+  }),
   monitoring,
   router,
   alerts: alertsSchema,

@@ -69,6 +69,7 @@ const CHANGEABLE = [
   'api.from',
   'hosts.proxy',
   'hosts.packages',
+  'hostVolumes',
 ];
 
 /**

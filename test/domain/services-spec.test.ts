@@ -170,11 +170,6 @@ for (const [name, yaml, message] of [
     /^.*\n {2}web\.public_endpoints\[0\]\.name: "api" — expected another than that of service "api"$/,
   ],
   [
-    'a service that is called as machines are',
-    `worker: {${app()}}`,
-    /worker: .* — expected another name than that of the zone’s machines/,
-  ],
-  [
     'a name of the borders',
     `web: {public_endpoints: [{name: border-0, port: 80, scheme: http}], ${app()}}`,
     /name: "border-0" — expected another than that of the zone’s borders/,
@@ -211,16 +206,6 @@ for (const [name, yaml, message] of [
     /containers\[1\]\.host_port: 2 — expected nothing: only port 1 is routed/,
   ],
   [
-    'an option of docker that has an attribute',
-    `web: {${app(', docker_options: "-e A=1"')}}`,
-    /docker_options: "-e A=1" — expected nothing: what "-e" says is said by "environment"/,
-  ],
-  [
-    'another option of docker',
-    `web: {${app(', docker_options: [--privileged]')}}`,
-    /docker_options: .* — expected nothing: "--privileged" has no counterpart/,
-  ],
-  [
     'a volume claim template',
     `web: {volume_claim_templates: [], ${app()}}`,
     /volume_claim_templates: \[\] — expected nothing: instances of a service are replaced/,
@@ -233,9 +218,8 @@ for (const [name, yaml, message] of [
   [
     'keys of the machine',
     `web: {${app(', volumes: {/etc/kubernetes: /k}')}}`,
-    /volumes.*expected a key that is a path of the machine in \/srv, /,
+    /volumes.*expected a key that is a path of the machine that is neither in nor above \/dev, \/etc/,
   ],
-  ['units of the machine', `web: {${app(', volumes: {/usr/lib/systemd/system: "/u:rw"}')}}`, /no ":rw"/],
   ['a way out of what is open', `web: {${app(', volumes: {/srv/../etc: /k}')}}`, /volumes/],
   ['root', `web: {${app(', user: 0')}}`, /user: 0/],
   ['the whole machine', `web: {${app(', volumes: {/var: /k}')}}`, /volumes/],

@@ -1,0 +1,31 @@
+/** Paths of a worker node that a zone can open to containers. */
+import { z } from 'zod';
+
+/** No container may mount these, or a folder above them: they hold a machine's keys and state. */
+const CLOSED = [
+  '/dev',
+  '/etc',
+  '/proc',
+  '/sys',
+  '/run',
+  '/var/run',
+  '/root',
+  '/boot',
+  '/var/lib/kubelet',
+  '/var/lib/etcd',
+  '/var/lib/etcd-discovery',
+  '/var/lib/containerd',
+  '/var/lib/zonewright',
+];
+export const isWithin = (path: string, folders: readonly string[]): boolean =>
+  folders.some((folder) => path === folder || path.startsWith(`${folder}/`));
+export const isPath = (path: string): boolean =>
+  /^(\/[^/\0]+)+$/.test(path) && path.split('/').every((part) => part !== '..' && part !== '.');
+
+/** A path that some zone could allow. `services/host-volumes.ts` checks that the zone in question does. */
+export const hostPath = z
+  .string()
+  .refine(isPath, { error: 'an absolute path without "..", e.g. "/srv/data"' })
+  .refine((path) => !isWithin(path, CLOSED) && !CLOSED.some((folder) => isWithin(folder, [path])), {
+    error: `a path of the machine that is neither in nor above ${CLOSED.join(', ')}`,
+  });
