@@ -31,6 +31,7 @@ export function addBackupCommands(etcd: Command): void {
 
 async function list(output: Output, name: string): Promise<void> {
   const { loadContext } = await import('../../connections/contexts.ts');
+  const { withSnapshotHashes } = await import('../terminal/deprecated-fields.ts');
   const { rulesText } = await import('../../domain/etcd/retention.ts');
   const { backupsOf, retentionOf } = await import('../etcd/backups.ts');
   const { retentionAfterNext } = await import('../requests/etcd-backup-restore.ts');
@@ -49,9 +50,13 @@ async function list(output: Output, name: string): Promise<void> {
     rows.length > 0 ? table(head, rows) : `No backup of ${zone}`,
     '',
     ...backups.flatMap(doubtsOf),
+    ...backups.flatMap(({ unreadable = [] }) => unreadable),
     `The zone keeps ${rulesText(retention.rules)}, and what is pinned`,
   ];
-  output.result({ format: 'backups/1', zone, retention, backups }, text.join('\n'));
+  output.result(
+    { format: 'backups/1', zone, retention, backups: backups.map(withSnapshotHashes) },
+    text.join('\n'),
+  );
 }
 
 const columnsOf = ({ backup, state, startedAt, snapshot, proofs }: Backup): string[] => [

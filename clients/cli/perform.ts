@@ -5,6 +5,7 @@ import type { OperationRequest } from '../requests/request.ts';
 import type { Sources } from '../requests/sources.ts';
 import { startFields } from '../requests/start-options.ts';
 import { conclude } from '../terminal/conclude.ts';
+import { deprecatedOutcomesFields, deprecatedScheduleFields } from '../terminal/deprecated-fields.ts';
 import { duration, type Output } from '../terminal/output.ts';
 import { approve, carryOut, type Wish } from './carry-out.ts';
 import type { StartOptions } from './operation-options.ts';
@@ -82,7 +83,9 @@ async function performAll(wish: Wish, requests: readonly OperationRequest[]): Pr
     if (code === EXIT.done) code = ended;
     if (outcome.state === 'failed') break;
   }
-  output.result({ format: 'outcomes/1', operations: documents }, texts.join('\n'));
+  const types = requests.map(({ type }) => type);
+  const deprecated = deprecatedOutcomesFields(types, documents);
+  output.result({ format: 'outcomes/1', operations: documents, ...deprecated }, texts.join('\n'));
   return code;
 }
 
@@ -99,6 +102,7 @@ async function schedule(
   const { created, kept } = await putSchedule(await sources.temporal(), request, everyMs, fields);
   await keepSchedule(sources.context, kept);
   const text = `schedule ${id} ${created ? 'made' : 'changed'}: ${request.type} every ${duration(everyMs)}`;
-  output.result({ format: 'scheduled/1', schedule: id, created, everyMs }, text);
+  const deprecated = deprecatedScheduleFields(request.document);
+  output.result({ format: 'scheduled/1', schedule: id, created, everyMs, ...deprecated }, text);
   return EXIT.done;
 }

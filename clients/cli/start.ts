@@ -78,13 +78,14 @@ async function start(output: Output, options: StartCommandOptions, run: RunComma
 async function tellStory(demo: Demo): Promise<ExitCode> {
   const { output, narrator, options, file, read } = demo;
   const { readState, sandboxHome } = await import('../../sandbox/state.ts');
+  const { withOldStartFields } = await import('../terminal/deprecated-fields.ts');
   const { createZone, demoZoneOf, indented, operateZone } = await import('./story.ts');
   narrator.say(`Temporal UI: ${readState()?.temporalUi ?? ''}`);
   const existing = await activeZone(read);
   if (existing !== undefined) {
     const { zone, domain, state, createdAt } = existing;
     output.result(
-      { format: 'start/1', zone: { zone, domain, state, createdAt } },
+      withOldStartFields({ format: 'start/1', zone: { zone, domain, state, createdAt } }),
       `${domain} is there already, since ${createdAt}`,
     );
     await sayHints(demo, existing);
@@ -97,7 +98,7 @@ async function tellStory(demo: Demo): Promise<ExitCode> {
     `  ${manifest === undefined ? 'the zone was not created' : 'the zone is ready'} after ${narrator.elapsed()}`,
   );
   if (manifest === undefined || options.zoneOnly === true) {
-    output.result({ format: 'start/1', zone: created.document ?? null }, created.text);
+    output.result(withOldStartFields({ format: 'start/1', zone: created.document ?? null }), created.text);
     if (manifest !== undefined) await sayHints(demo, manifest);
     return created.code;
   }
@@ -105,7 +106,7 @@ async function tellStory(demo: Demo): Promise<ExitCode> {
   narrator.say(`\nThe demo ${code === EXIT.done ? 'finished' : 'stopped early'} after ${narrator.elapsed()}`);
   const requests = load === undefined ? '' : `; ${load.sent} requests, ${load.failed} failed`;
   output.result(
-    { format: 'start/1', zone: created.document, results, load: load ?? null },
+    withOldStartFields({ format: 'start/1', zone: created.document, results, load: load ?? null }),
     `${manifest.domain}: ${code === EXIT.done ? 'every operation succeeded' : 'the last step did not succeed'}${requests}`,
   );
   if (code === EXIT.done) await sayHints(demo, manifest);

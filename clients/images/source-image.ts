@@ -16,6 +16,7 @@ export interface SourceImage {
   /** Account that it belongs to. */
   readonly owner: string;
   readonly architecture: string;
+  readonly rootDevice?: string | undefined;
   /** Names of the agents in it, where a bake made it. */
   readonly agents?: readonly string[];
   /** Minor version, where it says so. */
@@ -114,6 +115,7 @@ const sourceImage = (image: Image): SourceImage => ({
   name: image.Name ?? '',
   owner: image.OwnerId ?? '',
   architecture: image.Architecture ?? '',
+  rootDevice: image.RootDeviceName,
   kubernetes: image.Tags?.find(({ Key }) => Key === KUBERNETES_TAG)?.Value,
   ...agentsIn(image),
 });

@@ -10,6 +10,7 @@ import { withSecretVersions } from '../secrets/with-versions.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import { rollOptionsOf, type RollWish } from './roll-options.ts';
 import type { Sources } from './sources.ts';
+import { withOldApplyFields } from '../terminal/deprecated-fields.ts';
 
 export interface ApplyWish extends RollWish {
   /** The only active zone without it. */
@@ -77,7 +78,7 @@ function requestApply(
     type: 'ApplyServices',
     ...named,
     plan: applyText(plan, ground),
-    document: { plan, hash: plan.hash },
+    document: { plan: withOldApplyFields(plan), hash: plan.hash },
     hash: plan.hash,
     already: changesAnything(plan) ? undefined : nothing,
     input: {

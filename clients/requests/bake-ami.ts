@@ -6,6 +6,7 @@ import { followBakeLog } from '../images/bake-log.ts';
 import { requestBake, sendRecipe, type BakeRequest, type Builder } from '../images/request-bake.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
+import { withOldBakeFields } from '../terminal/deprecated-fields.ts';
 
 export interface BakeWishes extends Builder {
   /** Id or name of the AMI for recipes that name none; that of the context without it. */
@@ -52,7 +53,11 @@ export function bakeRequest(
     id: bake.workflowId,
     question: `Bake ${content.recipe.name}?`,
     plan: planText(id, bake),
-    document: { bake: id, content, image: there?.id ?? null },
+    document: {
+      bake: id,
+      content: withOldBakeFields(content, bake.sourceImage.rootDevice, bake.packed.recipe.test),
+      image: there?.id ?? null,
+    },
     hash: id,
     input: bake.input,
     provide: async () => {

@@ -12,6 +12,7 @@ import { duration } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
+import { deprecatedRestoreFields } from '../terminal/deprecated-fields.ts';
 
 /** Everything that is wrong with the backup or the zone is said before anything starts. */
 export async function prepareEtcdRestore(
@@ -37,7 +38,11 @@ export async function prepareEtcdRestore(
     id: `restore-${zone}`,
     question: `Restore etcd of ${plan.domain} from ${plan.backup}?`,
     plan: planText(plan, backup, await servicesLines(context, manifest, backup)),
-    document: { ...shown, steps: steps.map(({ step, kind, summary }) => ({ step, kind, summary })) },
+    document: {
+      ...shown,
+      ...deprecatedRestoreFields(plan.uses),
+      steps: steps.map(({ step, kind, summary }) => ({ step, kind, summary })),
+    },
     hash: plan.hash,
     input: { zone, environment, backup: plan.backup, bucket: context.store.bucket },
     done: restoredText,

@@ -11,6 +11,7 @@ import { operationRequest, type OperationRequest, type ResultOf } from './reques
 import type { Sources } from './sources.ts';
 import { isHost } from '../../domain/hosts.ts';
 import { dataVolumeStep } from '../../domain/zone/slot-steps.ts';
+import { withBlockingBudgets } from '../terminal/deprecated-fields.ts';
 
 export interface RemoveWish {
   /** Deletes pods, too, that nobody makes anew elsewhere. */
@@ -36,7 +37,7 @@ export async function prepareNodeRemove(
     id: `remove-${plan.zone}-${machine}`,
     question: `Remove ${machine} from ${domain}?`,
     plan: removalText(plan, state, load),
-    document: { ...plan, state: state.state, load: load ?? null },
+    document: { ...plan, state: state.state, load: load ? withBlockingBudgets(load) : null },
     hash,
     input: {
       ...{ environment, machine, force, last, zone: plan.zone, bucket: sources.context.store.bucket },

@@ -15,6 +15,7 @@ import { withSecretVersions } from '../secrets/with-versions.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import { rollOptionsOf, type RollWish } from './roll-options.ts';
 import type { Sources } from './sources.ts';
+import { withOldChangeFields } from '../terminal/deprecated-fields.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
@@ -40,7 +41,7 @@ export async function requestChange(
     id: `roll-${zone}-${service}`,
     question: `Change ${service} of ${domain}?`,
     plan: [changeText(plan, recorded[service]?.spec), ...notes.map((line) => `note: ${line}`)].join('\n'),
-    document: { plan, notes, hash: plan.hash },
+    document: { plan: withOldChangeFields(plan), notes, hash: plan.hash },
     hash: plan.hash,
     input: { environment, zone, bucket: context.store.bucket, ...wish },
     done: rolledText,
