@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { readBackups, type Backup } from '../../domain/etcd/catalogue.ts';
-import { planRetention } from '../../domain/etcd/retention.ts';
+import { combinedRules, planRetention, type Retention } from '../../domain/etcd/retention.ts';
 import { changeRetention } from '../../domain/etcd/retention-record.ts';
 import { storeOf, type BackupsOf } from '../cloud/backup-store.ts';
 import type { Clients } from '../cloud/clients.ts';
@@ -51,19 +51,36 @@ export const backupsActs = ({ s3 }: Pick<Clients, 's3'>) => ({
    * Removes the backups that neither a rule of the zone nor a pin keeps, the oldest first. What is decided is decided from
    * what is there now, and written down before the first goes: from then on nobody can pin it.
    */
-  'backup.retain': asActivity('remove old backups', async ({ bucket, zone }: BackupsOf) => {
-    const signal = Context.current().cancellationSignal;
-    const store = storeOf(s3, bucket, signal);
-    let going: readonly Backup[] = [];
-    await changeRetention(store, zone, async (record) => {
-      const backups = await readBackups(store, zone, temporalNow());
-      const { remove } = planRetention(backups, record);
-      going = backups.filter(({ backup }) => remove.includes(backup)).toReversed();
-      if (remove.length === 0) return record;
-      const still = record.removing.filter((name) => backups.some(({ backup }) => backup === name));
-      return { ...record, removing: [...new Set([...still, ...remove])] };
-    });
-    for (const { folder } of going) await removeBackup(s3, bucket, folder, signal);
-    return { removed: going.map(({ backup }) => backup) };
-  }),
+  'backup.retain': asActivity('remove old backups', (backups: BackupsOf) => removeOldBackups(s3, backups)),
+
+  /**
+   * The same, but also keeps what `rules` keep. It has a name of its own because an older worker would ignore an extra
+   * field of `backup.retain`, and delete those backups.
+   */
+  'backup.retainAtLeast': asActivity(
+    'remove old backups',
+    ({ rules, ...backups }: BackupsOf & { readonly rules: Retention }) =>
+      removeOldBackups(s3, backups, rules),
+  ),
 });
+
+async function removeOldBackups(
+  s3: Clients['s3'],
+  { bucket, zone }: BackupsOf,
+  alsoKeep?: Retention,
+): Promise<{ removed: string[] }> {
+  const signal = Context.current().cancellationSignal;
+  const store = storeOf(s3, bucket, signal);
+  let going: readonly Backup[] = [];
+  await changeRetention(store, zone, async (record) => {
+    const backups = await readBackups(store, zone, temporalNow());
+    const rules = alsoKeep === undefined ? record.rules : combinedRules(record.rules, alsoKeep);
+    const { remove } = planRetention(backups, { ...record, rules });
+    going = backups.filter(({ backup }) => remove.includes(backup)).toReversed();
+    if (remove.length === 0) return record;
+    const still = record.removing.filter((name) => backups.some(({ backup }) => backup === name));
+    return { ...record, removing: [...new Set([...still, ...remove])] };
+  });
+  for (const { folder } of going) await removeBackup(s3, bucket, folder, signal);
+  return { removed: going.map(({ backup }) => backup) };
+}

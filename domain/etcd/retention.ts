@@ -45,7 +45,7 @@ export interface RetentionCandidate {
 const WHOLE: readonly BackupState[] = ['proven', 'partly proven', 'unproven'];
 
 /**
- * Decides which backups go. Pure. What is pinned, the newest proven one and what is under way always stay; what was
+ * Decides which backups go. Pure. What is pinned, the newest proven one and what is under way or unreadable always stay; what was
  * abandoned always goes. The rules count the proven ones, and then once more with those that are not known to be damaged:
  * these are kept beside proven ones and never take the place of one.
  */
@@ -64,10 +64,13 @@ export function planRetention(
     const pin = pins[one.backup];
     if (pin !== undefined) keep(one, `pinned by ${pin.actor}`);
     if (one === newest) keep(one, 'newest proven');
-    if (one.state === 'under way') keep(one, 'under way');
+    if (one.state === 'under way' || one.state === 'unreadable') keep(one, one.state);
     const isLater = newest === undefined || one.startedAt > newest.startedAt;
     if (isLater && one.state !== 'under way' && one.state !== 'abandoned') keep(one, 'newer than any proven');
   }
+  // A rule of a newer release might keep any of them.
+  for (const rule of Object.keys(rules).filter((name) => !(name in retentionSchema.shape)))
+    for (const one of latestFirst) keep(one, `unknown rule "${rule}": upgrade zonewright`);
   keepByRules(proven, rules, keep);
   keepByRules(
     latestFirst.filter(({ state }) => WHOLE.includes(state)),
@@ -96,6 +99,16 @@ function keepByRules(
     for (const [bucket, [first]] of latest) if (first) keep(first, `${rule} ${bucket}`);
   }
 }
+
+/** Rules that keep every backup that either `a` or `b` keeps. */
+export const combinedRules = (a: Retention, b: Retention): Retention => ({
+  // Keeps the rules of a newer release, so that `planRetention` sees them.
+  ...a,
+  last: Math.max(a.last, b.last),
+  hourly: Math.max(a.hourly, b.hourly),
+  daily: Math.max(a.daily, b.daily),
+  weekly: Math.max(a.weekly, b.weekly),
+});
 
 /** As a person reads them: `last 3, hourly 24, daily 7, weekly 4`. */
 export const rulesText = ({ last, hourly, daily, weekly }: Retention): string =>

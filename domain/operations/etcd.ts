@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
+import { deprecatedBackupFields } from './deprecated-inputs.ts';
 import { limitMs, onZone, type OperationRow } from './row.ts';
 
 export const etcdOperations = {
@@ -10,7 +11,7 @@ export const etcdOperations = {
     startedBy: ['person', 'schedule'],
     approval: false,
     onFailure: 'roll-back',
-    input: onZone.extend({ limitMs: limitMs.default(4 * HOUR) }),
+    input: onZone.extend({ limitMs: limitMs.default(4 * HOUR), ...deprecatedBackupFields }),
   },
   ProveBackup: {
     summary: 'Prove a backup again by restoring it into a scratch etcd',

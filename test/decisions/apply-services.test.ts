@@ -23,6 +23,12 @@ const WEB_FAILS: Script = {
 
 decisions({ type: 'ApplyServices', world, input: { services } }, [
   { when: 'all is well', then: 'done', left: [...API, 'services/web/g2'], gone: ['services/web/g1'] },
+  {
+    when: 'the input contains the services, as in 0.1.0',
+    input: { services: servicesOf({ api: 'api:7' }) as never },
+    then: 'done',
+    left: API,
+  },
   { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
     when: 'the file lacks a service',

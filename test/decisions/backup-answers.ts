@@ -31,6 +31,7 @@ export const backupAnswers: Pick<Answers, OfBackups> = {
   'backup.settle': () => ({ ended: 0, deleted: 0 }),
   'backup.proven': ({ folder }) => ({ key: `${folder}proofs/one.json` }),
   'backup.retain': () => ({ removed: [] }),
+  'backup.retainAtLeast': () => ({ removed: [] }),
   'etcd.snapshot': ({ backup, folder }) => snapshotOf(backup, folder),
   'etcd.prove': ({ backup, operation, folder }) => ({
     ...{ format: 1, backup, operation, verdict: 'proven', etcd: '3.6.0', startedAt: AT, endedAt: AT },

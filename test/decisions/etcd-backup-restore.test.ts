@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import type { ProofRecord } from '../../domain/etcd/backup.ts';
 import { fails, inTurn, USUAL } from './cloud.ts';
 import { decisions } from './decisions.ts';
@@ -40,6 +41,17 @@ decisions({ type: 'EtcdBackupRestore', world, input: {} }, [
   {
     ...{ when: 'older ones cannot be removed', answers: { 'backup.retain': fails('CloudRefused') } },
     ...{ then: 'done', left: [BACKUP] },
+  },
+  {
+    when: 'a schedule of 0.1.0 gives its own retention',
+    input: { actor: 'schedule:backup-zone03', retention: { weekly: 52 } },
+    answers: { 'backup.retainAtLeast': ({ rules }) => ({ removed: [`beyond ${rules.weekly} weeks`] }) },
+    then: 'done',
+    left: [BACKUP],
+    also: ({ cloud }) => {
+      assert.ok(!cloud.calls.includes('backup.retain'));
+      assert.match(JSON.stringify(cloud.world.records), /beyond 52 weeks/);
+    },
   },
   { when: 'aborted while etcd is streamed', aborted: 'etcd.snapshot', then: 'Aborted' },
   { when: 'cancelled while it is proven', cancelled: 'etcd.prove', then: 'Aborted' },

@@ -40,6 +40,7 @@ type OfManifest = Extract<
   keyof Answers,
   | `manifest.${string}`
   | 'services.copy'
+  | 'services.store'
   | 'services.ground'
   | 'services.names'
   | 'services.note'
@@ -90,6 +91,10 @@ export const zoneStore: Pick<Answers, OfManifest> = {
     const { digest } = servicesText(services);
     world.sent = { ...world.sent, [digest]: services };
     return digest;
+  },
+  'services.store': ({ text }, world) => {
+    const services = JSON.parse(text) as ReturnType<typeof specsOf>;
+    world.sent = { ...world.sent, [servicesText(services).digest]: services };
   },
   'services.names': ({ services }, world) => [
     ...new Set([...Object.keys(world.services), ...Object.keys(sentTo(world, services))]),

@@ -107,14 +107,17 @@ export const keepBackup = (operation: Operation): void =>
 
 async function retain(
   operation: Operation,
-  { bucket, zone }: InputOf<'EtcdBackupRestore'>,
+  { bucket, zone, retention }: InputOf<'EtcdBackupRestore'>,
 ): Promise<Pick<EtcdBackupResult, 'removed' | 'notRemoved'>> {
   const summary = 'removing backups that no rule keeps';
   const options = { giveUpMs: RETENTION_MS };
   try {
     const { removed } = await operation.asStep(
       'retention',
-      () => operation.mustAct('backup.retain', { bucket, zone }, summary, options),
+      () =>
+        retention === undefined
+          ? operation.mustAct('backup.retain', { bucket, zone }, summary, options)
+          : operation.mustAct('backup.retainAtLeast', { bucket, zone, rules: retention }, summary, options),
       summary,
     );
     return { removed };

@@ -8,6 +8,7 @@ import {
 } from '@temporalio/workflow';
 import type { z } from 'zod';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
+import { currentInput } from '../../domain/operations/deprecated-inputs.ts';
 import {
   isSchedule,
   isWatch,
@@ -99,9 +100,10 @@ async function asFailures<T>(body: () => Promise<T>): Promise<T> {
 }
 
 function parseInput<S extends InputSchema>({ input: schema, startedBy }: OperationRow<S>, raw: unknown) {
-  const what = `the input of ${workflowInfo().workflowType}`;
+  const { workflowType } = workflowInfo();
+  const what = `the input of ${workflowType}`;
   try {
-    const input = parse(schema, raw, what);
+    const input = parse(schema, currentInput(workflowType, raw), what);
     refuseOthers(input, startedBy, what);
     refuseInvented(input, what);
     return input;

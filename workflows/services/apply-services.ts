@@ -1,10 +1,13 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import { DRAIN_SECONDS } from '../../domain/discovery/values.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
+import { inlineServices } from '../../domain/operations/deprecated-inputs.ts';
 import { changedBy, type ApplyOutline, type Removal } from '../../domain/services/apply.ts';
+import { scheduleAct } from '../frame/activities.ts';
 import { approve } from '../frame/approval.ts';
 import type { Operation } from '../frame/operation.ts';
 import { outlined, partAt } from '../frame/plan.ts';
+import { LOOK } from '../frame/retries.ts';
 import { runOperation } from '../frame/run-operation.ts';
 import { goOn } from '../frame/runs.ts';
 import { inBatches, recordedOf } from '../manifest/services.ts';
@@ -41,6 +44,7 @@ interface Course {
 /** Brings the services of a zone to what a file says, one after the other. What failed is undone; what was done stays. */
 export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
   runOperation(operations.ApplyServices, raw, async (operation, input) => {
+    await storeInlineServices(operation, input, raw);
     let course = (operation.left as Course | undefined) ?? (await begin(operation, input));
     const { outline, done } = course;
     const parts = partsOf(outline, input);
@@ -58,6 +62,14 @@ export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
       left: input.prune ? [] : gone,
     };
   });
+
+/** The plan is made from the zone store. Like the plan itself, this is written before the approval and changes no zone. */
+async function storeInlineServices(operation: Operation, { bucket }: Input, raw: unknown): Promise<void> {
+  const inline = inlineServices(raw);
+  if (inline === undefined) return;
+  const options = { ...LOOK, summary: 'storing the services of its input' };
+  await scheduleAct('services.store', { bucket, text: inline.text }, operation, options);
+}
 
 const partsOf = ({ rolls, adjustments, gone }: ApplyOutline, { prune }: Input): [List, number][] => [
   ...rolls.map((_, at): [List, number] => ['rolls', at]),

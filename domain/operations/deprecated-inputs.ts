@@ -1,0 +1,53 @@
+/** Workflow input fields that 0.1.0 had. Programs and schedules still send them; `docs/upgrading.md` lists them. */
+import { retentionSchema } from '../etcd/retention.ts';
+import { parse } from '../parse.ts';
+import { withoutIdleServices } from '../services/deprecated.ts';
+import { servicesSchema, servicesText } from '../services/spec.ts';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const isFields = (value: unknown): value is Fields =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** Part of the input of `EtcdBackupRestore`. */
+export const deprecatedBackupFields = {
+  retention: retentionSchema.optional().meta({
+    deprecated: true,
+    description: "Deprecated: this backup also keeps what these rules keep, in addition to the zone's rules.",
+  }),
+};
+
+/**
+ * The services of an `ApplyServices` input that contains them instead of their hash, as the zone store keeps them.
+ *
+ * @throws {InvalidInput} if they are not valid
+ */
+export function inlineServices(
+  input: unknown,
+): { readonly digest: string; readonly text: string } | undefined {
+  if (!isFields(input) || !isFields(input['services'])) return undefined;
+  const services = withoutIdleServices(input['services']);
+  return servicesText(parse(servicesSchema, services, 'the services in the input of ApplyServices'));
+}
+
+/**
+ * Translates an input to the current fields, before it is parsed. A current input is returned unchanged.
+ *
+ * @throws {InvalidInput} as `inlineServices` does
+ */
+export function currentInput(workflowType: string, input: unknown): unknown {
+  if (!isFields(input)) return input;
+  // An operation no longer borrows another one's lock by naming it; it waits for the zone like any other.
+  const { under: _under, ...fields } = input;
+  if (workflowType === 'BakeAmi') return { ...fields, content: currentBakeContent(fields['content']) };
+  const inline = workflowType === 'ApplyServices' ? inlineServices(input) : undefined;
+  return inline === undefined ? fields : { ...fields, services: inline.digest };
+}
+
+/** The bake reads the root device from the source image, and the boot test from the recipe's archive. */
+function currentBakeContent(content: unknown): unknown {
+  if (!isFields(content) || !isFields(content['recipe'])) return content;
+  const { rootDevice: _rootDevice, ...rest } = content;
+  const { test: _test, ...recipe } = content['recipe'];
+  return { ...rest, recipe };
+}
