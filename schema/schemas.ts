@@ -8,7 +8,7 @@ import { recipeFileSchema } from '../domain/recipe.ts';
 import { servicesSchema } from '../domain/services/spec.ts';
 import { zoneFileSchema } from '../domain/zone/spec.ts';
 
-const files = {
+export const FILE_SCHEMAS = {
   zone: zoneFileSchema,
   services: servicesSchema,
   recipe: recipeFileSchema.partial({ name: true, instanceType: true }),
@@ -21,7 +21,7 @@ const files = {
 /** By the name of the file: `zone` is `zone.schema.json`. */
 export const jsonSchemas = (): Record<string, object> =>
   Object.fromEntries(
-    Object.entries(files).map(([name, one]) => {
+    Object.entries(FILE_SCHEMAS).map(([name, one]) => {
       const { $schema, ...schema } = z.toJSONSchema(one, { io: 'input', unrepresentable: 'any' });
       return [name, { $schema, title: `zonewright ${name.replace('-', ' ')}`, ...schema }];
     }),

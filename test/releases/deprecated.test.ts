@@ -1,0 +1,330 @@
+/** The spellings of 0.1.0 do what they did, print a note, and are hidden from help. */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite, test, type TestContext } from 'node:test';
+import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import { backupsActs } from '../../activities/acts/backups.ts';
+import { offersFor } from '../../clients/cli/offers.ts';
+import { buildProgram } from '../../clients/cli/program.ts';
+import { commandsOf } from '../../clients/cli/run.ts';
+import { describeWorkflow } from '../../clients/operations/describe.ts';
+import { startFields } from '../../clients/requests/start-options.ts';
+import { readServices } from '../../clients/services/read-services.ts';
+import { readPolicy } from '../../clients/slack/policy.ts';
+import * as fields from '../../clients/terminal/deprecated-fields.ts';
+import {
+  loadContext,
+  temporalFromMachines,
+  uiLink,
+  type ZonewrightContext,
+} from '../../connections/contexts.ts';
+import { nameRecords } from '../../domain/discovery/names.ts';
+import type { Backup } from '../../domain/etcd/catalogue.ts';
+import { operations } from '../../domain/operations.ts';
+import { currentInput, inlineServices } from '../../domain/operations/deprecated-inputs.ts';
+import { parse } from '../../domain/parse.ts';
+import { changeRequest, mustChange, type ServiceChange } from '../../domain/services/change.ts';
+import { MACHINE_NAMES_RESERVED } from '../../domain/services/deprecated.ts';
+import { groundOf } from '../../domain/services/ground.ts';
+import { rollOptionsSchema } from '../../domain/services/roll.ts';
+import { servicesSchema } from '../../domain/services/spec.ts';
+import { planUpdate } from '../../domain/zone/update.ts';
+import { withImpliedKeeper } from '../../workers/deprecated-hosts.ts';
+import { inActivity } from '../activities/run-effect.ts';
+import { freshPerson } from '../cli/cli.ts';
+import { ran } from '../cli/in-process.ts';
+import { activeZone } from '../decisions/zones.ts';
+import { memoryCloud } from './memory-cloud.ts';
+import { exampleUser } from './samples.ts';
+import { RELEASES, ROOT } from './surface.ts';
+
+const sample = (path: string): string => join(RELEASES, '0.1.0', path);
+
+/** Returns a function that gives what has been written to stderr since this call. */
+function captureStderr(t: TestContext): () => string {
+  const { mock } = t.mock.method(process.stderr, 'write', () => true);
+  return () => mock.calls.map((call) => String(call.arguments[0])).join('');
+}
+
+/** The arguments and options that a command's action receives. The action itself does not run. */
+async function received(...args: string[]): Promise<{ argument: unknown; options: Record<string, unknown> }> {
+  const program = buildProgram();
+  let found = { argument: undefined as unknown, options: {} };
+  for (const command of commandsOf(program).filter(({ commands }) => commands.length === 0))
+    command.action(() => void (found = { argument: command.processedArgs[0], options: command.opts() }));
+  await program.parseAsync(args, { from: 'user' });
+  return found;
+}
+
+suite('commands', () => {
+  test('op list --state takes an outcome', async (t) => {
+    const stderr = captureStderr(t);
+    assert.equal((await received('op', 'list', '--state', 'waiting')).options['state'], 'waiting');
+    assert.equal(stderr(), '');
+    for (const outcome of ['done', 'failed', 'cancelled', 'terminated', 'timed out']) {
+      const { options } = await received('op', 'list', '--state', outcome);
+      assert.deepEqual([options['outcome'], options['state']], [outcome, undefined]);
+    }
+    assert.match(stderr(), /^deprecated: "op list --state done": use --outcome$/m);
+    assert.match((await ran('op', 'list', '--state', 'asleep')).stderr, /Allowed choices are running, /);
+  });
+
+  test('service list takes --zone', async (t) => {
+    const stderr = captureStderr(t);
+    assert.equal((await received('service', 'list', '--zone', 'zone03')).argument, 'zone03');
+    assert.match(stderr(), /^deprecated: "service list --zone/);
+    const both = await ran('service', 'list', 'zone04', '--zone', 'zone03');
+    assert.deepEqual(
+      [both.code, both.stderr.split('\n')[0]],
+      [2, 'error: --zone zone03 contradicts the argument zone04'],
+    );
+  });
+
+  test('op skip takes an operation and a reason', async (t) => {
+    const stderr = captureStderr(t);
+    const { argument, options } = await received('op', 'skip', 'join-zone03', '--reason', 'known');
+    assert.deepEqual([argument, options['reason']], ['join-zone03', 'known']);
+    assert.match(stderr(), /^deprecated: "op skip"/);
+  });
+
+  test('help and completion show none of them', async () => {
+    assert.doesNotMatch((await ran('op', '--help')).stdout, /skip/);
+    assert.doesNotMatch((await ran('op', 'list', '--help')).stdout, /--state[^)]*"done"/);
+    assert.doesNotMatch((await ran('service', 'list', '--help')).stdout, /--zone/);
+    assert.doesNotMatch(JSON.stringify(await offersFor(buildProgram(), ['op', ''])), /skip/);
+    assert.doesNotMatch(JSON.stringify(await offersFor(buildProgram(), ['service', 'list', '--'])), /--zone/);
+  });
+
+  test('--on-failure takes each choice', () => {
+    for (const onFailure of ['ask', 'keep', 'roll-back'])
+      assert.deepEqual(
+        startFields((name) => (name === 'on-failure' ? onFailure : undefined)),
+        { onFailure },
+      );
+  });
+
+  test('a proof is found by an id with a dot', async (t) => {
+    captureStderr(t);
+    const dotted = 'prove-zone03-backup-zone03.69300b96';
+    const clientWith = (known: string): Client => {
+      const describe = async (workflowId: string): Promise<object> => {
+        if (workflowId !== known) throw new WorkflowNotFoundError('not found', workflowId, undefined);
+        return { workflowId };
+      };
+      return {
+        workflow: { getHandle: (id: string) => ({ describe: () => describe(id) }) },
+      } as unknown as Client;
+    };
+    for (const known of [dotted, 'prove-zone03-backup-zone03-69300b96'])
+      assert.equal((await describeWorkflow(clientWith(known), dotted)).workflowId, known);
+    await assert.rejects(describeWorkflow(clientWith('other'), dotted), /Cannot find operation/);
+  });
+
+  test('clients/worker-health.ts runs the health check', () => {
+    const { status, stderr } = spawnSync(process.execPath, [join(ROOT, 'clients/worker-health.ts'), 'none'], {
+      encoding: 'utf8',
+    });
+    assert.equal(status, 2);
+    assert.match(stderr, /^deprecated: clients\/worker-health\.ts.*\nerror: cannot check "none"/);
+  });
+});
+
+suite('contexts and policies', () => {
+  /** The context of the old docker-compose.yml, with the setting that its refusal names. */
+  function composeContext(t: TestContext): ZonewrightContext {
+    const { folder } = freshPerson(t);
+    const before = process.env;
+    t.after(() => (process.env = before));
+    process.env = { ...before, ...exampleUser(folder) };
+    const text = readFileSync(sample('files/context/docker-compose.yaml'), 'utf8');
+    writeFileSync(
+      join(folder, 'contexts/compose.yaml'),
+      text.replace('temporal:\n', 'temporal:\n  plaintext: true\n'),
+    );
+    return loadContext('compose');
+  }
+
+  test('borders dial temporal.fromMachines, unless there is a proxy', (t) => {
+    const stderr = captureStderr(t);
+    const context = composeContext(t);
+    assert.match(stderr(), /^deprecated: "temporal\.fromMachines" in context "compose"/);
+    assert.equal(temporalFromMachines(context).address, 'temporal.example.com:7233');
+    const zoneProxy = { address: 'proxy:7234', listen: '0.0.0.0:7234', certFile: 'a', keyFile: 'b' };
+    assert.equal(temporalFromMachines({ ...context, zoneProxy }).address, 'proxy:7234');
+  });
+
+  test('an aws worker hosts the keeper only with a context of 0.1.0', (t) => {
+    const stderr = captureStderr(t);
+    const old = composeContext(t);
+    const current = loadContext('example');
+    assert.deepEqual(withImpliedKeeper(['aws'], old), ['aws', 'keeper']);
+    assert.deepEqual(withImpliedKeeper(['pki'], old), ['pki']);
+    assert.deepEqual(withImpliedKeeper(['aws'], current), ['aws']);
+    assert.deepEqual(withImpliedKeeper(['workflows', 'aws', 'pki'], current), ['workflows', 'aws', 'pki']);
+    assert.match(stderr(), /unless a worker hosts "keeper"/);
+  });
+
+  test("links use the Slack policy's temporalUi, unless the context has a UI", (t) => {
+    const stderr = captureStderr(t);
+    const { temporalUi } = readPolicy(sample('files/slack-policy/docs-slack-2.yaml'));
+    assert.match(stderr(), /^deprecated: "temporalUi"/);
+    const context = composeContext(t);
+    const run = { id: 'a', runId: 'b' };
+    assert.match(uiLink(context, run, temporalUi) ?? '', /^https:\/\/temporal\.example\.com\/namespaces\//);
+    const withUi = { ...context, temporal: { ...context.temporal, ui: 'https://ui.example.com' } };
+    assert.match(uiLink(withUi, run, temporalUi) ?? '', /^https:\/\/ui\.example\.com\//);
+  });
+});
+
+suite('workflow inputs', () => {
+  const inputOf = (type: string): Record<string, unknown> =>
+    JSON.parse(readFileSync(sample(`inputs/${type}.json`), 'utf8')) as Record<string, unknown>;
+
+  test('"under" is ignored, and an unknown field is still refused', () => {
+    const read = (more: object): unknown =>
+      parse(operations.NodeJoin.input, currentInput('NodeJoin', { ...inputOf('NodeJoin'), ...more }), 'it');
+    assert.deepEqual(read({ under: 'create-zone03' }), read({}));
+    assert.throws(() => read({ over: 'create-zone03' }), /over: .* no such key/);
+  });
+
+  test('services in the input become their hash, and invalid ones are refused', () => {
+    const input = inputOf('ApplyServices');
+    const inline = inlineServices(input);
+    assert.deepEqual(Object.keys(JSON.parse(inline?.text ?? '') as object), ['web']);
+    assert.deepEqual(currentInput('ApplyServices', input), { ...input, services: inline?.digest });
+    assert.throws(
+      () => currentInput('ApplyServices', { services: { web: { containers: 1 } } }),
+      /web\.containers/,
+    );
+  });
+
+  test("a backup with its own retention deletes only what neither that nor the zone's rules keep", async () => {
+    const { clients, put } = memoryCloud();
+    const original = 'backup-zone03.b3328d7d';
+    const days = [1, 2, 3, 4, 5];
+    for (const file of ['backup.json', 'snapshot.json', `proofs/${original}-5.json`]) {
+      const text = readFileSync(sample(`stored/store/zones/zone03/backups/${original}/${file}`), 'utf8');
+      for (const day of days) {
+        const dated = text
+          .replaceAll(original, `day-${day}`)
+          .replaceAll(/\d{4}-\d\d-\d\dT/g, `2020-01-0${day}T`);
+        put(`zones/zone03/backups/day-${day}/${file}`, dated);
+      }
+    }
+    const none = { last: 0, hourly: 0, daily: 0, weekly: 0 };
+    put('zones/zone03/backups/retention.json', JSON.stringify({ format: 1, rules: { ...none, last: 2 } }));
+    const retain = (rules: typeof none): Promise<unknown> =>
+      inActivity(() =>
+        backupsActs(clients)['backup.retainAtLeast']({ bucket: 'store', zone: 'zone03', rules }),
+      );
+    assert.deepEqual(await retain({ ...none, daily: 4 }), { removed: ['day-1'] });
+    assert.deepEqual(await retain(none), { removed: ['day-2', 'day-3'] });
+  });
+});
+
+const APP = { name: 'app', image: 'app:1', port: 80 };
+const manifest = activeZone().manifest!;
+
+interface Circumstances {
+  readonly hostVolumes?: string[];
+  readonly known?: readonly string[];
+  readonly options?: object;
+}
+
+function plan(
+  service: string,
+  described: object,
+  { hostVolumes, known, options = {} }: Circumstances = {},
+): ServiceChange {
+  const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;
+  const ground = groundOf({ ...manifest, spec: { ...manifest.spec, hostVolumes } }, undefined);
+  const wish = { service, spec, options: rollOptionsSchema.parse(options) };
+  return mustChange({ ...changeRequest(ground, wish, undefined), known });
+}
+
+suite('services.yml', () => {
+  test('docker_options, a service without a port and the name "worker" are accepted with a note each', async (t) => {
+    const stderr = captureStderr(t);
+    const file = join(freshPerson(t).folder, 'services.yml');
+    const worker = { containers: [{ ...APP, docker_options: '-e A=1 --privileged' }] };
+    writeFileSync(file, JSON.stringify({ worker, idle: { num_instances: 2 } }));
+    assert.deepEqual(Object.keys(await readServices(file)), ['worker']);
+    assert.match(
+      stderr(),
+      /"docker_options" of container "app" in service "worker" has no effect: use "environment" for -e\n/,
+    );
+    assert.match(stderr(), /service "worker" does not get the name worker\.zone\.local/);
+    assert.match(stderr(), /service "idle" has neither containers nor a port, and is ignored/);
+  });
+
+  test('a service with the name of machines cannot pass for them', () => {
+    const service = { containers: [APP] };
+    assert.equal(plan('router', service, { known: [MACHINE_NAMES_RESERVED] }).service, 'router');
+    assert.throws(() => plan('router', service, { known: [] }), /a border with a newer image/);
+    assert.throws(
+      () => plan('worker', { ...service, service_credentials: [{ name: 'a' }] }),
+      /no "service_credentials"/,
+    );
+    const machines = [{ name: 'worker-0', instanceId: 'i-0a', privateIp: '10.0.0.1' }];
+    const views = new Map([['worker', { hosts: { 1: '10.1.0.1:80' } }]]) as never;
+    const records = nameRecords(machines, views, new Map([['worker', { containers: { app: 80, 0: 81 } }]]));
+    const ofService = [...records].filter(([, record]) => record.includes('10.1.0.1')).map(([key]) => key);
+    assert.deepEqual(ofService, ['/skydns/local/zone/worker-app/1']);
+  });
+
+  test("a volume outside the usual folders needs hostVolumes in the zone's file", () => {
+    const mounting = (source: string, target: string): object => ({
+      containers: [{ ...APP, volumes: { [source]: target } }],
+    });
+    const refusal = /"hostVolumes" in the zone's file allows others/;
+    const hostVolumes = ['/var/log/app'];
+    assert.throws(() => plan('web', mounting('/var/log/app', '/logs')), refusal);
+    assert.throws(() => plan('web', mounting('/usr/lib/systemd/system', '/units:rw')), refusal);
+    assert.throws(() => plan('web', mounting('/var/log/application', '/logs'), { hostVolumes }), refusal);
+    assert.throws(
+      () => plan('web', mounting('/etc/kubernetes', '/k'), { hostVolumes: ['/etc'] }),
+      /neither in nor above/,
+    );
+    assert.equal(plan('web', mounting('/var/log/app/web', '/logs:rw'), { hostVolumes }).service, 'web');
+  });
+
+  test('zone update changes hostVolumes without replacing a machine', () => {
+    const request = { spec: { ...manifest.spec, hostVolumes: ['/var/log/app'] }, imageId: manifest.imageId };
+    assert.deepEqual(planUpdate(manifest, request, () => '').moves, []);
+  });
+});
+
+suite('JSON fields', () => {
+  test('a plan prints options.soakSeconds, and those options give the same plan', () => {
+    const service = { containers: [APP] };
+    const { options, hash } = fields.withOldChangeFields(plan('web', service));
+    assert.equal(options.soakSeconds, 10);
+    assert.equal(plan('web', service, { options }).hash, hash);
+    assert.notEqual(plan('web', service, { options: { soakSeconds: 11 } }).hash, hash);
+  });
+
+  test('each is derived from the field that replaced it', () => {
+    const rules = { last: 1, hourly: 2, daily: 3, weekly: 4 };
+    assert.deepEqual(fields.deprecatedScheduleFields({ rules }), { retention: rules });
+    assert.deepEqual(fields.deprecatedOutcomesFields(['NodeJoin', 'NodeJoin'], [1, 2]), { joins: [1, 2] });
+    assert.deepEqual(fields.deprecatedRestoreFields({ vpc: {}, role: {} }), { needs: ['role', 'vpc'] });
+    const backup = { snapshot: { hash: { revision: '7' } } } as unknown as Backup;
+    assert.deepEqual(fields.withSnapshotHashes(backup).snapshot?.hashes, [{ revision: '7' }]);
+    const because = 'The disruption budget web needs 2 healthy pods and has 2 currently';
+    const load = { evict: [], lost: [], emptied: [], services: [], stay: [] };
+    const { blocked } = fields.withBlockingBudgets({
+      ...load,
+      blocked: [{ pod: 'shop/web-1', by: 'eviction', because }],
+    });
+    assert.equal(blocked[0]?.budget, 'shop/web');
+  });
+
+  test('start prints its results at the top level too', () => {
+    const ended = { format: 'start/1', zone: { state: 'done' }, results: { roll: 1 } } as const;
+    assert.deepEqual(fields.withOldStartFields(ended), { ...ended, roll: 1 });
+    const existing = { format: 'start/1', zone: { zone: 'zone03', state: 'active' } } as const;
+    assert.deepEqual(fields.withOldStartFields(existing), { ...existing, state: 'active' });
+  });
+});

@@ -1,0 +1,45 @@
+/** Records the samples of a release. */
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join, relative } from 'node:path';
+import { FILE_SCHEMAS } from '../../schema/schemas.ts';
+import { recordStoredSamples } from './record-stored.ts';
+import { fileSamples, inputSamples, outputSamples, type Samples } from './samples.ts';
+import { SECTIONS } from './sections.ts';
+import { ROOT } from './surface.ts';
+
+/**
+ * Records what today's code produces into `folder`. A recording that fails leaves nothing there.
+ *
+ * @param histories folder of the release's recorded histories, from which inputs and stored documents are taken
+ * @throws {Error} if `folder` exists, or `histories` does not
+ */
+export async function recordRelease(folder: string, histories: string): Promise<void> {
+  const action = `Cannot record "${relative(ROOT, folder)}"`;
+  if (existsSync(folder))
+    throw new Error(`${action}: a release is never recorded over; raise the version in package.json`);
+  if (!existsSync(histories))
+    throw new Error(`${action}: it has no histories yet; run "node test/replay/record.ts" first`);
+  const samples: Samples = {
+    ...inputSamples(histories),
+    ...fileSamples(ROOT, FILE_SCHEMAS),
+    ...outputSamples(ROOT),
+  };
+  for (const [section, linesOf] of Object.entries(SECTIONS))
+    samples[`${section}.txt`] = `${(await linesOf(ROOT)).join('\n')}\n`;
+  const draft = mkdtempSync(join(tmpdir(), 'zonewright-release-'));
+  try {
+    await recordStoredSamples(join(draft, 'stored'), histories);
+    writeSamples(draft, samples);
+    cpSync(draft, folder, { recursive: true });
+  } finally {
+    rmSync(draft, { recursive: true, force: true });
+  }
+}
+
+export function writeSamples(folder: string, samples: Samples): void {
+  for (const [path, text] of Object.entries(samples)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), text);
+  }
+}

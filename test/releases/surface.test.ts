@@ -1,0 +1,141 @@
+/** Programs and files written against any release keep working: today's code reads the samples of each. */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { suite, test } from 'node:test';
+import { readServices } from '../../clients/services/read-services.ts';
+import { readYamlFile } from '../../clients/yaml-file.ts';
+import { operations, type OperationType } from '../../domain/operations.ts';
+import { currentInput } from '../../domain/operations/deprecated-inputs.ts';
+import { parse } from '../../domain/parse.ts';
+import { RELEASE } from '../../domain/release.ts';
+import { FILE_SCHEMAS } from '../../schema/schemas.ts';
+import { freshPerson } from '../cli/cli.ts';
+import { ranAs } from '../cli/in-process.ts';
+import { EXCEPTIONS } from './exceptions.ts';
+import { recordRelease } from './record.ts';
+import { exampleUser, fieldsOfValue, type OutputSample } from './samples.ts';
+import { SECTIONS, type Section } from './sections.ts';
+import { breaksBetween, RELEASES, ROOT } from './surface.ts';
+
+const releases = readdirSync(RELEASES);
+const read = (path: string): string => readFileSync(join(RELEASES, path), 'utf8');
+
+function samplesOf(release: string, pattern: string): string[] {
+  const paths = globSync(`${release}/${pattern}`, { cwd: RELEASES });
+  assert.notEqual(paths.length, 0, `${release} has no ${pattern}`);
+  return paths;
+}
+
+/** Sample files that are refused because what they did was unsafe. The refusal must name the setting that allows it. */
+const REFUSED_FILES: Readonly<Record<string, RegExp>> = {
+  '0.1.0/files/context/docker-compose.yaml': /"temporal\.plaintext: true" allows it/,
+};
+
+test('every release in the changelog has samples', () => {
+  const released = readFileSync(join(ROOT, 'CHANGELOG.md'), 'utf8').match(/(?<=^## )\d+\.\d+\.\d+/gm) ?? [];
+  const missing = ['0.1.0', ...released].filter((release) => !releases.includes(release));
+  assert.deepEqual(missing, [], 'run "npm run record-release" on that release');
+});
+
+for (const section of Object.keys(SECTIONS) as Section[]) {
+  test(`nothing of ${section}.txt has gone since any release`, async () => {
+    const current = await SECTIONS[section](ROOT);
+    for (const release of releases) {
+      const breaks = breaksBetween(read(`${release}/${section}.txt`).trimEnd().split('\n'), current);
+      const exceptions = EXCEPTIONS.filter(
+        (one) => one.section === section && one.releases.includes(release),
+      );
+      const unexplained = breaks.filter((line) => !exceptions.some(({ lines }) => lines.test(line)));
+      assert.deepEqual(unexplained, [], `programs written for ${release} would break`);
+      const unused = exceptions.filter(({ lines }) => !breaks.some((line) => lines.test(line)));
+      assert.deepEqual(unused, [], `exceptions that ${release} no longer needs`);
+    }
+  });
+}
+
+for (const release of releases) {
+  suite(`samples of ${release}`, () => {
+    test('its workflow inputs are accepted', () => {
+      for (const path of samplesOf(release, 'inputs/*.json')) {
+        const type = basename(path, '.json') as OperationType;
+        const input = currentInput(type, JSON.parse(read(path)));
+        assert.doesNotThrow(() => parse(operations[type].input, input, path));
+      }
+    });
+
+    test('its user files are accepted', async () => {
+      for (const path of samplesOf(release, 'files/*/*.yaml')) {
+        const refusal = REFUSED_FILES[path];
+        if (refusal === undefined) await assert.doesNotReject(readUserFile(path));
+        else await assert.rejects(readUserFile(path), refusal);
+      }
+    });
+
+    test('commands still print its JSON fields, and exit as it did', async (t) => {
+      const env = exampleUser(freshPerson(t).folder);
+      for (const path of samplesOf(release, 'outputs/*.json')) {
+        const { args, exitCode, document } = JSON.parse(read(path)) as OutputSample;
+        const { code, stdout } = await ranAs(env, ...args);
+        assert.equal(code, exitCode, path);
+        const fields = fieldsOfValue(JSON.parse(stdout));
+        const gone = fieldsOfValue(document).filter((field) => !fields.includes(field));
+        assert.deepEqual(gone, [], path);
+      }
+    });
+
+    test('it cannot be recorded over', async () => {
+      await assert.rejects(recordRelease(join(RELEASES, release), ROOT), /a release is never recorded over/);
+    });
+  });
+}
+
+async function readUserFile(path: string): Promise<unknown> {
+  const kind = basename(dirname(path)) as keyof typeof FILE_SCHEMAS;
+  const file = join(RELEASES, path);
+  return kind === 'services'
+    ? readServices(file)
+    : parse(FILE_SCHEMAS[kind], await readYamlFile(file, path), path);
+}
+
+test('a release cannot be recorded before its histories', async (t) => {
+  const { folder } = freshPerson(t);
+  await assert.rejects(recordRelease(join(folder, 'samples'), join(folder, 'histories')), /no histories yet/);
+  assert.deepEqual(readdirSync(folder), []);
+});
+
+test('npm run record-release runs the recorder, here for a version without histories or one that is recorded', (t) => {
+  if (existsSync(join(ROOT, 'test/fixtures/histories', RELEASE)) && !releases.includes(RELEASE))
+    return t.skip('it would record this release');
+  const { status, stderr } = spawnSync('npm', ['run', '--silent', 'record-release'], {
+    cwd: ROOT,
+    encoding: 'utf8',
+  });
+  assert.equal(status, 1);
+  assert.match(stderr, /^error: Cannot record /m);
+});
+
+test('a break is a line that has gone, or a new requirement on something that existed', () => {
+  const released = ['z a', 'z a --old', 'z a --x', 'z a --x: required', 'Type .a'];
+  const current = [
+    'z a',
+    'z a --x',
+    'z a --y <value>',
+    'z a --y <value>: required',
+    'z b',
+    'z b <argument 1>',
+    'z b <argument 1>: required',
+    'Type .a',
+    'Type .b',
+    'Type .b: required',
+    'Type .c',
+    'Type .c.d',
+    'Type .c.d: required',
+  ];
+  assert.deepEqual(breaksBetween(released, current), [
+    'z a --old',
+    'z a --y <value>: required',
+    'Type .b: required',
+  ]);
+});
