@@ -30,7 +30,7 @@ export async function putSchedule(
     throw new ClientError(EXIT.refused, `Cannot schedule "${id}": only persons may start ${type}`);
   if (type === 'EtcdBackupRestore' && everyMs >= DEPRECATED_BACKUP_INTERVAL_MS && everyMs < SHORTEST_MS) {
     noteDeprecated(
-      `--every below ${duration(SHORTEST_MS)}: a backup is skipped while the previous one still runs`,
+      `--every below ${SHORTEST_MS / MINUTE} minutes: a backup is skipped while the previous one still runs`,
     );
   } else if (everyMs < SHORTEST_MS) {
     throw new ClientError(EXIT.usage, `Cannot start "${id}" every ${duration(everyMs)}`, {
