@@ -1,5 +1,6 @@
 /** Whether anybody works on what an operation waits for. */
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
+import { workerVersions, type WorkerVersion } from './deployments.ts';
 import { ClientError, EXIT } from './errors.ts';
 
 /** Of Temporal's API: workflow tasks, activity tasks. */
@@ -63,6 +64,32 @@ const versionOf = ({ workflowExecutionInfo }: WorkflowExecutionDescription['raw'
   return Number(behavior) === PINNED ? (deploymentVersion?.buildId ?? undefined) : undefined;
 };
 
+/** False if an operation is pinned to a version whose workers are gone. A query would wait for its whole time-out. */
+export async function canBeQueried(client: Client, { taskQueue, raw }: Described): Promise<boolean> {
+  const version = versionOf(raw);
+  return version === undefined || isPolled(client, taskQueue, 'workflows', version);
+}
+
+/** Versions that need workers and have none: the current one, and those with open operations. */
+export async function unservedVersions(client: Client, queue: string): Promise<WorkerVersion[]> {
+  const { versions } = await workerVersions(client);
+  const needed = versions.filter(({ state }) => state === 'current' || state === 'draining');
+  const polled = await Promise.all(
+    needed.map(({ version }) => isPolled(client, queue, 'workflows', version)),
+  );
+  return needed.filter((_, at) => !polled[at]);
+}
+
+/** What it means that a version has no worker, and what to do about it. */
+export const unservedAdvice = ({ version, state }: WorkerVersion): string =>
+  state === 'current'
+    ? `new operations cannot start; start a worker of version ${version}, or choose another with "zonewright workers promote"`
+    : `its open operations cannot continue; start a worker of version ${version} until it has drained`;
+
+async function currentVersion(client: Client): Promise<string | undefined> {
+  return (await workerVersions(client)).versions.find(({ state }) => state === 'current')?.version;
+}
+
 /** Queues that an open operation waits for and that no worker polls: its own, and those of its activities. */
 export async function unpolledQueues(client: Client, described: Described): Promise<string[]> {
   const { taskQueue, raw } = described;
@@ -70,12 +97,13 @@ export async function unpolledQueues(client: Client, described: Described): Prom
     const name = activityOptions?.taskQueue?.name;
     return name ? [name] : [];
   });
-  const version = versionOf(raw);
+  const untaken = untakenQueues(described);
+  // An operation that has not had its first task is not pinned yet: it waits for the current version.
+  const version = versionOf(raw) ?? (untaken.includes(taskQueue) ? await currentVersion(client) : undefined);
   const isServed = await isPolled(client, taskQueue, 'workflows', version);
   const own = version === undefined ? taskQueue : `${taskQueue} (version ${version})`;
   const others = [...new Set(activities)];
   const polled = await Promise.all(others.map((queue) => isPolled(client, queue, 'activities')));
-  const untaken = untakenQueues(described);
   const isSilent = (queue: string, at: number) => !polled[at] || untaken.includes(queue);
   return [...new Set([...(isServed ? [] : [own]), ...others.filter(isSilent)])];
 }

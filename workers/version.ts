@@ -3,7 +3,8 @@ import type { WorkerDeploymentOptions } from '@temporalio/worker';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DEPLOYMENT, makeCurrent, workerVersions, type WorkerVersion } from '../connections/deployments.ts';
+import { DEPLOYMENT, workerVersions, type WorkerVersion } from '../connections/deployments.ts';
+import { deleteOldVersions, promoteVersion } from '../connections/version-changes.ts';
 
 /**
  * The version of a workflow bundle: the same code is the same version, wherever it was built. The map of its sources, which
@@ -40,12 +41,15 @@ const LOOK_MS = 200;
  * @param takesOver makes it the current one whatever was before: for a place that has one release at a time
  */
 export async function introduce(client: Client, version: string, takesOver = false): Promise<void> {
+  // First, because at its limit Temporal would never list the new version.
+  await deleteOldVersions(client);
   for (;;) {
-    const { versions, seen } = await workerVersions(client);
+    const known = await workerVersions(client);
+    const { versions } = known;
     const own = versions.find((one) => one.version === version);
     if (own !== undefined) {
       const leads = takesOver ? own.state !== 'current' : shallLead(version, versions);
-      if (!leads || (await makeCurrent(client, version, seen))) return;
+      if (!leads || (await promoteVersion(client, version, known))) return;
     }
     await sleep(LOOK_MS);
   }

@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import { InvalidArgumentError, Option } from 'commander';
 import { cut } from '../../domain/cut.ts';
+import { QUEUES } from '../../domain/queues.ts';
 import { OPEN_STATES, OUTCOMES } from '../../domain/states.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { withTemporal } from '../../connections/session.ts';
@@ -78,6 +79,7 @@ async function list(session: Session, output: Output, filter: OperationFilter): 
   await mustBeType(filter.type);
   const { listOperations } = await import('../operations/operations.ts');
   const known = await listOperations(session.client, filter);
+  if (known.some(({ endedAt }) => endedAt === undefined)) await warnOfUnservedVersions(session, output);
   const { all, state, outcome, since, until, limit } = filter;
   const isPast = all === true || outcome !== undefined || since !== undefined || until !== undefined;
   if (!isPast || state !== undefined) return known;
@@ -88,6 +90,12 @@ async function list(session: Session, output: Output, filter: OperationFilter): 
     return [];
   });
   return [...known, ...forgotten].toSorted((a, b) => b.startedAt.localeCompare(a.startedAt)).slice(0, limit);
+}
+
+async function warnOfUnservedVersions({ client }: Session, output: Output): Promise<void> {
+  const { unservedAdvice, unservedVersions } = await import('../../connections/pollers.ts');
+  for (const one of await unservedVersions(client, QUEUES.workflows))
+    output.progress(`warning: no worker runs version ${one.version}, so ${unservedAdvice(one)}`);
 }
 
 /** @throws {ClientError} for a type that no operation has: an empty list would read as if there were none */

@@ -40,16 +40,18 @@ async function versions(output: Output): Promise<ExitCode> {
 }
 
 async function promote(output: Output, version: string): Promise<ExitCode> {
-  const { makeCurrent, workerVersions } = await import('../../connections/deployments.ts');
+  const { workerVersions } = await import('../../connections/deployments.ts');
+  const { promoteVersion } = await import('../../connections/version-changes.ts');
   return withTemporal(async ({ client }) => {
-    const { versions: found, seen } = await workerVersions(client);
+    const known = await workerVersions(client);
+    const found = known.versions;
     if (!found.some((one) => one.version === version)) {
       throw new ClientError(EXIT.usage, `Cannot promote version "${version}": there is no such version`, {
         expectation:
           found.length > 0 ? `one of ${found.map((one) => one.version).join(', ')}` : 'a worker first',
       });
     }
-    if (!(await makeCurrent(client, version, seen))) {
+    if (!(await promoteVersion(client, version, known))) {
       throw new ClientError(EXIT.refused, `Cannot promote version "${version}": none of its workers runs`, {
         expectation: 'a running worker of this version, and nobody else who promotes at the same time',
       });

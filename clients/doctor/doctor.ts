@@ -1,6 +1,9 @@
 /** All that an environment needs before anything is made in it. Looks, and changes nothing. */
 import { asClientError, withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { unservedAdvice, unservedVersions } from '../../connections/pollers.ts';
+import { connectTemporal } from '../../connections/temporal.ts';
+import { QUEUES } from '../../domain/queues.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import type { WorkerRole } from '../../domain/policy-hosts.ts';
 import { remedyOf } from '../../domain/reasons/remedies.ts';
@@ -41,6 +44,7 @@ type Check = readonly [check: string, look: () => Promise<readonly InputIssue[]>
 export async function examine(context: ZonewrightContext, { roles, file }: Visit): Promise<Diagnosis> {
   return withAws(context, async (aws) => {
     const machines = look(context, ['temporal', () => temporalIssues(context)]);
+    const versions = checkWorkerVersions(context);
     let caller: Caller | undefined;
     const credentials = await look(context, [
       'credentials',
@@ -49,7 +53,10 @@ export async function examine(context: ZonewrightContext, { roles, file }: Visit
     const others = caller === undefined ? [] : checksOf(context, aws, caller, roles);
     if (caller !== undefined && file !== undefined)
       others.push([file, () => examineZone(context, aws, file).then(NOTHING)]);
-    const looked = await Promise.all([credentials, ...others.map((one) => look(context, one)), machines]);
+    const looked = [
+      ...(await Promise.all([credentials, ...others.map((one) => look(context, one)), machines])),
+      ...(await versions),
+    ];
     return {
       ...(caller && { caller }),
       checks: looked.map(({ check, issues }) => ({ check, passed: issues.length === 0 })),
@@ -73,6 +80,23 @@ const checksOf = (
   ['availability zones', () => availabilityZones(aws).then(NOTHING)],
   ['delegation', () => delegationIssues(aws, context)],
 ];
+
+/** Left out if this computer cannot reach Temporal: an account is often examined before Temporal runs. */
+async function checkWorkerVersions(context: ZonewrightContext): Promise<Awaited<ReturnType<typeof look>>[]> {
+  const client = await connectTemporal(context).catch(() => undefined);
+  if (client === undefined) return [];
+  const issues = async (): Promise<InputIssue[]> =>
+    (await unservedVersions(client, QUEUES.workflows)).map((one) => ({
+      path: 'worker version',
+      value: one.version,
+      expected: `a running worker: ${unservedAdvice(one)}`,
+    }));
+  try {
+    return [await look(context, ['worker versions', issues])];
+  } finally {
+    await client.connection.close();
+  }
+}
 
 /** What cannot be looked at is missing, too. */
 async function look(context: ZonewrightContext, [check, ask]: Check) {

@@ -3,7 +3,7 @@ import { WorkflowNotFoundError } from '@temporalio/client';
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
 import type { Explanation, Progress, StepView } from '../../domain/explain.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { unpolledQueues } from '../../connections/pollers.ts';
+import { canBeQueried, unpolledQueues } from '../../connections/pollers.ts';
 import { describeWorkflow } from './describe.ts';
 import { endOf } from './outcome.ts';
 import type { OperationFailure } from './outcome.ts';
@@ -34,16 +34,17 @@ export async function explainOperation(client: Client, name: string, run?: strin
   const description = await describeWorkflow(client, name, run);
   const { workflowId: id, runId, taskQueue: queue } = description;
   const open = description.status.name === 'RUNNING';
+  const isServed = await canBeQueried(client, description);
   const [answer, progress, unpolled] = await Promise.all([
-    ask<Explanation>(client, 'explain', id, runId, open ? ANSWER_MS : REPLAY_MS),
-    open ? progressOf(client, id, runId) : undefined,
+    isServed ? ask<Explanation>(client, 'explain', id, runId, open ? ANSWER_MS : REPLAY_MS) : undefined,
+    open && isServed ? progressOf(client, id, runId) : undefined,
     open ? unpolledQueues(client, description) : [],
   ]);
   const explanation = answer ?? lastSaid(description);
   if (explanation === undefined) {
     throw new ClientError(
       EXIT.failed,
-      `Cannot explain "${name}": it has said nothing yet and no worker of "${queue}" answers`,
+      `Cannot explain "${name}": it has said nothing yet and no worker of "${unpolled[0] ?? queue}" answers`,
     );
   }
   const from = answer === undefined ? 'memo' : 'operation';
@@ -108,9 +109,17 @@ export async function lookAgain(client: Client, name: string, last?: Look, run?:
 export const progressOf = (client: Client, id: string, runId?: string): Promise<Progress | undefined> =>
   ask<Progress>(client, 'progress', id, runId);
 
-/** The same of one that has ended. */
-export const lastProgressOf = (client: Client, id: string, runId?: string): Promise<Progress | undefined> =>
-  ask<Progress>(client, 'progress', id, runId, REPLAY_MS);
+/** The same of one that has ended. If the workers of its version are gone, its record has the steps. */
+export async function lastProgressOf(
+  client: Client,
+  id: string,
+  runId?: string,
+): Promise<Progress | undefined> {
+  const description = await client.workflow.getHandle(id, runId).describe();
+  return (await canBeQueried(client, description))
+    ? ask<Progress>(client, 'progress', id, runId, REPLAY_MS)
+    : undefined;
+}
 
 async function ask<T>(
   client: Client,

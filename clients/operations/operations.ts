@@ -2,6 +2,7 @@
 import type { Client, WorkflowExecutionInfo } from '@temporalio/client';
 import type { Explanation } from '../../domain/explain.ts';
 import { operationOf, type Run } from '../../domain/operation-id.ts';
+import { operations } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import type { OperationOutcome, OperationState } from '../../domain/states.ts';
 import { describeWorkflow, LAST_RUN } from './describe.ts';
@@ -53,10 +54,12 @@ export async function listOperations(client: Client, filter: OperationFilter): P
   return found.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt));
 }
 
+/** The search attribute is set by the first workflow task. By its type an operation is found before that, too. */
+const IS_OPERATION = `(${SEARCH_ATTRIBUTES.operation} IS NOT NULL OR WorkflowType IN ('${Object.keys(operations).join("', '")}'))`;
 const OPEN = "ExecutionStatus = 'Running'";
 
 function queryOf({ zone, type, actor: by, state, outcome, since, until, all }: OperationFilter): string {
-  const terms = [`${SEARCH_ATTRIBUTES.operation} IS NOT NULL`, LAST_RUN];
+  const terms = [IS_OPERATION, LAST_RUN];
   const add = (what: string, value: string | undefined) => {
     if (value !== undefined) terms.push(`${what} = ${quoted(value)}`);
   };

@@ -2,6 +2,7 @@ import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
 import type { Client, WorkflowHandle } from '@temporalio/client';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { QUEUES } from '../../domain/queues.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { Asker } from './start-options.ts';
 
@@ -31,6 +32,11 @@ export async function startWorkflow(
     return await client.workflow.start(type, {
       taskQueue: QUEUES.workflows,
       workflowId: id,
+      // So that `op list --zone` and `--actor` find it before a worker has picked it up.
+      searchAttributes: {
+        [SEARCH_ATTRIBUTES.actor]: [asker.actor],
+        ...('zone' in input && typeof input.zone === 'string' && { [SEARCH_ATTRIBUTES.zone]: [input.zone] }),
+      },
       workflowIdConflictPolicy: again === 'shares' ? 'USE_EXISTING' : 'FAIL',
       // What the Temporal UI shows of it beside its history.
       staticSummary: summary,

@@ -9,14 +9,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { isPolled } from '../../connections/pollers.ts';
+import { startWorkflow } from '../../clients/requests/start.ts';
+import { canBeQueried, isPolled } from '../../connections/pollers.ts';
+import { deleteOldVersions } from '../../connections/version-changes.ts';
+import { QUEUES } from '../../domain/queues.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { deploymentOptions, introduce, shallLead, versionOf } from '../../workers/version.ts';
 import { freshPerson, useTemporal, zonewright, type CliResult } from '../cli/cli.ts';
 import { eventually, quieten } from '../workflows/frame.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
 
-const QUEUE = 'releases';
+const QUEUE = QUEUES.workflows;
 
 interface Release {
   readonly version: string;
@@ -35,6 +39,12 @@ suite('releases side by side', () => {
       '--dynamic-config-value',
       `matching.wv.VersionDrainageStatus${name}="1s"`,
     ]);
+    // Temporal forgets a stopped worker after five minutes by default.
+    settings.push('--dynamic-config-value', 'matching.PollerHistoryTTL="5s"');
+    settings.push('--dynamic-config-value', 'matching.longPollExpirationInterval="2s"');
+    settings.push(
+      ...Object.values(SEARCH_ATTRIBUTES).flatMap((name) => ['--search-attribute', `${name}=Keyword`]),
+    );
     const executable = { type: 'existing-path' as const, path: await obtain('temporal') };
     env = await TestWorkflowEnvironment.createLocal({ server: { executable, extraArgs: settings } });
   });
@@ -78,10 +88,11 @@ suite('releases side by side', () => {
     await handle.signal('go-on');
     return handle.result();
   };
-  async function workers(t: TestContext, ...args: string[]): Promise<CliResult> {
+  const workers = (t: TestContext, ...args: string[]) => cli(t, 'workers', ...args);
+  async function cli(t: TestContext, ...args: string[]): Promise<CliResult> {
     const { env: person } = freshPerson(t);
     useTemporal(person, env.address);
-    return zonewright(['workers', ...args], { env: person });
+    return zonewright(args, { env: person });
   }
   /** States by version, as a person sees them. */
   async function states(t: TestContext): Promise<Readonly<Record<string, string>>> {
@@ -120,14 +131,59 @@ suite('releases side by side', () => {
 
   test('a release is taken back by promoting the earlier one; a restart changes nothing', async (t) => {
     assert.equal((await workers(t, 'promote', 'nonsense')).code, 2);
+    const lasting = [await begin('ZoneKeeper'), await begin('ZoneWatch')];
+    await eventually(
+      () => env.client.workflow.count("WorkflowType IN ('ZoneKeeper', 'ZoneWatch')"),
+      ({ count }) => count === 2,
+    );
     const { code, stdout } = await workers(t, 'promote', old.version);
     assert.equal(code, 0);
     assert.match(stdout, /New operations begin on \w+; open ones stay where they are/);
     assert.equal(await endOf(await begin('ToyOperation')), 'old');
+    for (const { workflowId } of lasting)
+      assert.equal(await endOf(env.client.workflow.getHandle(workflowId)), 'old', `${workflowId} lives on`);
     await next.stop();
     next = await release('new');
     assert.equal((await states(t))[old.version], 'current');
     assert.equal(await endOf(await begin('ToyOperation')), 'old');
+  });
+
+  test('an operation is listed before its first task, with a warning that no worker runs the current version', async (t) => {
+    const ended = await begin('ToyOperation');
+    await endOf(ended);
+    await old.stop();
+    await eventually(
+      async () => canBeQueried(env.client, await ended.describe()),
+      (can) => !can,
+    );
+    const input = { zone: 'zone07' };
+    await startWorkflow(
+      env.client,
+      { type: 'CheckDrift', id: 'drift-zone07', hash: '', input },
+      { actor: 'ops' },
+    );
+    const { stderr } = await eventually(
+      () => cli(t, 'op', 'list', '--zone', 'zone07'),
+      ({ stdout }) => stdout.includes('drift-zone07'),
+    );
+    assert.match(stderr, new RegExp(`no worker runs version ${old.version}, so new operations cannot start`));
+    await eventually(
+      () => cli(t, 'op', 'explain', 'drift-zone07'),
+      (explained) => explained.stderr.includes(`(version ${old.version})`),
+    );
+  });
+
+  test('drained versions beyond those that are kept are deleted, and never the current one', async (t) => {
+    await next.stop();
+    assert.deepEqual(await deleteOldVersions(env.client), []);
+    await eventually(
+      () => deleteOldVersions(env.client, 0),
+      (deleted) => deleted.includes(next.version),
+    );
+    await eventually(
+      () => states(t),
+      (seen) => Object.keys(seen).join() === old.version,
+    );
   });
 });
 

@@ -1,5 +1,5 @@
 /** The same workflows in two releases: each says which one it ends on. */
-import { condition, defineSignal, setHandler, setWorkflowOptions } from '@temporalio/workflow';
+import { condition, defineSignal, patched, setHandler, setWorkflowOptions } from '@temporalio/workflow';
 
 export const goOnSignal = defineSignal('go-on');
 
@@ -16,5 +16,16 @@ const saying = (release: string) => async (): Promise<string> => {
 export function released(release: string) {
   const lasting = saying(release);
   setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, lasting);
-  return { ToyOperation: saying(release), ToyKeeper: lasting };
+  // The old release cannot replay a run of the new one.
+  const patchedInNew = async (): Promise<string> => {
+    if (release === 'new') patched('only-in-new');
+    return saying(release)();
+  };
+  setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, patchedInNew);
+  return {
+    ToyOperation: saying(release),
+    ToyKeeper: lasting,
+    ZoneKeeper: patchedInNew,
+    ZoneWatch: patchedInNew,
+  };
 }
