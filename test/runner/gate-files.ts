@@ -67,7 +67,7 @@ export const GATE_FILES = {
   // The first file creates the zone. Files that replace its machines or change its backup rules come last.
   'shared zone': {
     'test/zone/etcd-backup.test.ts': 3,
-    'test/zone/discovery.test.ts': 1,
+    'test/zone/discovery.test.ts': 0.7,
     'test/zone/people.test.ts': 1.5,
     'test/zone/logs.test.ts': 1,
     'test/zone/images.test.ts': 2,
@@ -82,7 +82,7 @@ export const GATE_FILES = {
   },
   // These need a zone with other settings, or damage their zone for good.
   'own zone': {
-    'test/zone/options.test.ts': 3.5,
+    'test/zone/options.test.ts': 4,
     'test/zone/five-directors.test.ts': 3,
     'test/zone/changes.test.ts': 6,
     'test/zone/production.test.ts': 5,
