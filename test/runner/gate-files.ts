@@ -101,7 +101,7 @@ export const GATE_FILES = {
   // Last, because the hostile account removes the baked images.
   alone: {
     'test/services/hollow.test.ts': 1,
-    'test/system/installed-package.test.ts': 5,
+    'test/system/installed-package.test.ts': 9,
     'test/system/real-kernel.test.ts': 12,
     'test/operations/hostile.test.ts': 5,
   },
