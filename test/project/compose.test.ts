@@ -17,6 +17,7 @@ import { prepare } from '../../sandbox/prepare.ts';
 import { readState } from '../../sandbox/state.ts';
 import { obtain, TOOLS } from '../../toolchain/index.ts';
 import { HOSTS } from '../../workers/host.ts';
+import { skipWithout } from '../optional-tools.ts';
 
 const root = join(import.meta.dirname, '../..');
 const read = (file: string): string => readFileSync(join(root, file), 'utf8');
@@ -181,34 +182,41 @@ test('the context of the workers is one, once the variables are filled in', () =
   assert.equal(context.temporal.address, 'temporal:7233');
 });
 
-test('what Docker Compose reads its files with takes this one, and no other', async () => {
-  const read = (file: string) => promisify(execFile)(spec, ['--format', 'json', file]);
-  const spec = await obtain('compose-spec');
-  const { stdout, stderr } = await read(join(root, 'docker-compose.yml'));
-  // It takes no variables from the environment, and warns of those that have no default.
-  const unset = new Set(
-    [...stderr.matchAll(/The \\"(\w+)\\" variable is not set/g)].map(([, name = '']) => name),
-  );
-  assert.deepEqual([...unset].toSorted(), [...documented.keys()].toSorted());
-  const model = JSON.parse(stdout) as { services: Record<string, unknown>; secrets: Record<string, unknown> };
-  assert.deepEqual(Object.keys(model.services).toSorted(), Object.keys(compose.services).toSorted());
-  const folder = mkdtempSync(join(tmpdir(), 'zonewright-compose-'));
-  try {
-    for (const [from, to] of [
-      ['privileged: true', 'privilegd: true'],
-      ['condition: service_healthy', 'condition: service_well'],
-      ['retries: 20', 'retries: many'],
-      ['\nsecrets:', '\nsecret:'],
-    ] as const) {
-      assert.ok(text.includes(from), from);
-      const broken = join(folder, 'docker-compose.yml');
-      writeFileSync(broken, text.replace(from, to));
-      await assert.rejects(read(broken), to);
+test(
+  'what Docker Compose reads its files with takes this one, and no other',
+  { skip: await skipWithout('compose-spec') },
+  async () => {
+    const read = (file: string) => promisify(execFile)(spec, ['--format', 'json', file]);
+    const spec = await obtain('compose-spec');
+    const { stdout, stderr } = await read(join(root, 'docker-compose.yml'));
+    // It takes no variables from the environment, and warns of those that have no default.
+    const unset = new Set(
+      [...stderr.matchAll(/The \\"(\w+)\\" variable is not set/g)].map(([, name = '']) => name),
+    );
+    assert.deepEqual([...unset].toSorted(), [...documented.keys()].toSorted());
+    const model = JSON.parse(stdout) as {
+      services: Record<string, unknown>;
+      secrets: Record<string, unknown>;
+    };
+    assert.deepEqual(Object.keys(model.services).toSorted(), Object.keys(compose.services).toSorted());
+    const folder = mkdtempSync(join(tmpdir(), 'zonewright-compose-'));
+    try {
+      for (const [from, to] of [
+        ['privileged: true', 'privilegd: true'],
+        ['condition: service_healthy', 'condition: service_well'],
+        ['retries: 20', 'retries: many'],
+        ['\nsecrets:', '\nsecret:'],
+      ] as const) {
+        assert.ok(text.includes(from), from);
+        const broken = join(folder, 'docker-compose.yml');
+        writeFileSync(broken, text.replace(from, to));
+        await assert.rejects(read(broken), to);
+      }
+    } finally {
+      rmSync(folder, { recursive: true });
     }
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
-});
+  },
+);
 
 test('every command of ours is one that there is, with options that it knows', async () => {
   const program = buildProgram();
@@ -283,7 +291,7 @@ test('only the sandbox is privileged, has the packages it needs, and its UI look
   );
   const stage = read('Dockerfile').split('AS sandbox')[1] ?? '';
   const { source } = TOOLS['debian-packages'];
-  assert.ok(source.kind === 'debian');
+  assert.ok(source.kind === 'apt');
   for (const name of source.packages) assert.match(stage, new RegExp(`\\s${name}\\s`), name);
   const { command = [], healthcheck } = compose.services['sandbox'] ?? service.parse({ image: '' });
   const base = Number(command[command.indexOf('--base-port') + 1]);
