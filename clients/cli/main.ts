@@ -13,3 +13,5 @@ const program = buildProgram();
 const run = () => runCommand(program, args, outputOf({ json: args.includes('--json') }));
 process.exitCode =
   isTraced() && !isServer ? await (await import('./traced.ts')).runTraced(program, args, run) : await run();
+// Open connections and pollers would keep a failed server alive, and its supervisor would not restart it.
+if (process.exitCode !== 0 && isServer) process.exit();

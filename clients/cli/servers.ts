@@ -2,8 +2,7 @@
 import { pathToFileURL } from 'node:url';
 import type { Command } from 'commander';
 import { modulePath } from '../../bin/installation.ts';
-import { reportError } from '../terminal/failures.ts';
-import { verb, type Output } from '../terminal/output.ts';
+import { verb } from '../terminal/output.ts';
 
 /** These are not traced as commands: a worker sets up its own tracing, and the proxy has none. */
 export const SERVER_COMMANDS: readonly string[] = ['worker', 'zone-proxy'];
@@ -27,11 +26,11 @@ export function addServerCommands(program: Command): void {
     .option('--take-over', 'start new operations on this version, even if a newer one is current')
     .option('--metrics <address:port>', 'serve Prometheus metrics there (default: $ZONEWRIGHT_METRICS)')
     .option('--record <file>', 'log each AWS call to this file, without content, secrets or account numbers')
-    .action(verb((output, flags: WorkerFlags) => serve(output, 'workers/run-worker.ts', argumentsOf(flags))));
+    .action(verb((_output, flags: WorkerFlags) => serve('workers/run-worker.ts', argumentsOf(flags))));
   program
     .command('zone-proxy')
     .description("run the proxy through which the zones' Temporal workers reach Temporal")
-    .action(verb((output) => serve(output, 'workers/run-zone-proxy.ts', [])));
+    .action(verb(() => serve('workers/run-zone-proxy.ts', [])));
 }
 
 function argumentsOf({ host, takeOver, metrics, record }: WorkerFlags): string[] {
@@ -40,12 +39,7 @@ function argumentsOf({ host, takeOver, metrics, record }: WorkerFlags): string[]
 }
 
 /** Runs a server in this process. It is loaded by path, as a program, because clients do not depend on `workers/`. */
-async function serve(output: Output, source: string, args: readonly string[]): Promise<void> {
+async function serve(source: string, args: readonly string[]): Promise<void> {
   const { run } = (await import(pathToFileURL(modulePath(source)).href)) as ServerModule;
-  try {
-    await run(args);
-  } catch (error) {
-    // Open connections and pollers would keep a failed server alive, and its supervisor would not restart it.
-    process.exit(reportError(error, output));
-  }
+  await run(args);
 }

@@ -80,7 +80,7 @@ const ZONES: readonly (readonly [path: string, value: unknown, line: string | Re
   ['kubernetes.serviceCidr', '10.64.0.0/16', /serviceCidr: "10\.64\.0\.0\/16" — expected .*podCidr/],
   ['kubernetes.podCidr', 'fd00::/64', /podCidr: "fd00::\/64" — expected an IPv4 range/],
   ['kubernetes.version', '1.36', /kubernetes\.version: "1\.36" — expected a version in three parts/],
-  ['kubernetes.version', '1.99.0', /kubernetes\.version: "1\.99\.0" — expected a version that was tried/],
+  ['kubernetes.version', '1.99.0', /kubernetes\.version: "1\.99\.0" — expected a supported version/],
   ['availabilityZones', AVAILABILITY_ZONES, /availabilityZones\[2\]: "eu-west-1c" — expected .*us-east-1/],
   ['availabilityZones', ['us-east-1a'], /availabilityZones: .* — expected 3 availability zones/],
   ['zone', 16, 'zone: 16 — expected a whole number from 0 to 15'],
