@@ -90,8 +90,10 @@ async function ask({ core }: Cluster, pod: V1Pod, { skipBudgets }: Leave): Promi
 /** Whatever is answered is a reason to tell, and to ask again: budgets, webhooks, namespaces and quotas change. */
 function refused(view: PodView, budgets: readonly BudgetView[], error: unknown): Left {
   if (kubernetesStatus(error) === 404) return {};
-  // Of several budgets the API server says that they are, not which.
-  const because = budgetsOf(view, budgets).length > 1 ? refusedBy(view, budgets) : undefined;
+  // The API server does not name the budgets if there are several, and that of 1.34 does not say that one failed to sync.
+  const own = budgetsOf(view, budgets);
+  const hasFailedSync = kubernetesStatus(error) === 429 && own[0]?.failure !== undefined;
+  const because = own.length > 1 || hasFailedSync ? refusedBy(view, budgets) : undefined;
   const blocked = { pod: view.pod, by: 'eviction', because: because ?? refusalText(error) } as const;
   return { blocked, pauseMs: retryAfterMs(error) };
 }
