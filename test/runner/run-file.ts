@@ -109,10 +109,12 @@ function count(path: string, outcomes: readonly Outcome[]): Omit<FileResult, 'ms
 
 function fullName(data: EventData.TestPass | EventData.TestFail, inside: readonly Outcome[]): string {
   const names = [data.name];
-  for (let parent = data.parentId; parent !== undefined;) {
-    const around = inside.find((outcome) => outcome.data.testId === parent)?.data;
-    if (around !== undefined) names.unshift(around.name);
-    parent = around?.parentId;
+  // A suite is reported after its tests, so the next outcome that is nested less deeply is the one around this test.
+  let { nesting } = data;
+  for (const { data: later } of inside.slice(inside.findIndex((outcome) => outcome.data === data))) {
+    if (later.nesting >= nesting) continue;
+    names.unshift(later.name);
+    ({ nesting } = later);
   }
   return names.join(' > ');
 }

@@ -11,7 +11,7 @@ import { isAlive, markedProcesses } from '../../sandbox/processes.ts';
 import { readState, type SandboxState } from '../../sandbox/state.ts';
 import { up } from '../../sandbox/up.ts';
 import { zonewright, type CliResult } from '../cli/cli.ts';
-import { SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
+import { obtain, SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
 import { root } from './person.ts';
 
 /** An empty home for a sandbox and a person without contexts; both go when the test ends. */
@@ -43,11 +43,11 @@ function assertNothingStarted(home: string): void {
 const isRoot = process.getuid?.() === 0;
 
 describe('a sandbox that cannot start', { skip: !isRoot && 'needs root to change who asks' }, () => {
-  test('for somebody who is not root', (t) => {
+  test('for somebody who is not root', async (t) => {
     const { folder, home, env } = fresh(t);
     chmodSync(folder, 0o777);
     for (const verb of ['up', 'down', 'reset --yes']) {
-      const result = asNobody(['sandbox', ...verb.split(' ')], env);
+      const result = await asNobody(['sandbox', ...verb.split(' ')], env);
       if (verb === 'up') {
         assertRefused(
           result,
@@ -146,10 +146,12 @@ describe('the sandbox, asked with keys that are not its own', { skip: !isRoot &&
 });
 
 /** Runs the command line as the user `nobody`. */
-function asNobody(args: readonly string[], env: Readonly<Record<string, string>>): CliResult {
+async function asNobody(args: readonly string[], env: Readonly<Record<string, string>>): Promise<CliResult> {
+  // The running Node can have libraries in root's cache, which this user cannot read.
+  const node = await obtain('node');
   const who = ['--reuid=65534', '--regid=65534', '--clear-groups'];
   const main = join(root, 'clients/cli/main.ts');
-  const { status, stdout, stderr } = spawnSync('setpriv', [...who, process.execPath, main, ...args], {
+  const { status, stdout, stderr } = spawnSync('setpriv', [...who, node, main, ...args], {
     env: { PATH: process.env['PATH'], ...env },
     encoding: 'utf8',
   });
