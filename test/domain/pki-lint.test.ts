@@ -47,11 +47,18 @@ test('no certificate breaks a rule of the RFCs', { skip, timeout: 900_000 }, asy
       ...{ profile, authority, notBefore: new Date(), serial: newSerial() },
     }),
   );
+  // By name, because -includeSources of this version does not know RFC8813.
+  const lints = execFileSync(zlint, ['-list-lints-json'], { encoding: 'utf8' })
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as { name: string; source: string })
+    .filter(({ source }) => ['RFC5280', 'RFC5480', 'RFC5891', 'RFC8813'].includes(source))
+    .map(({ name }) => name);
   const faults = [...authorities.map(({ certificatePem }) => certificatePem), ...signed].flatMap(
     (pem, at) => {
       const file = join(folder, `${at}.pem`);
       writeFileSync(file, pem);
-      const answer = execFileSync(zlint, ['-includeSources', 'RFC5280,RFC5480,RFC5891,RFC8813', file], {
+      const answer = execFileSync(zlint, ['-includeNames', lints.join(), file], {
         encoding: 'utf8',
       });
       const results = Object.entries(JSON.parse(answer) as Record<string, { readonly result: string }>);
