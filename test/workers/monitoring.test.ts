@@ -80,7 +80,10 @@ suite('a worker', () => {
     const lines = worker.log().trimEnd().split('\n');
     const said = lines.map((line) => JSON.parse(line) as Readonly<Record<string, unknown>>);
     assert.ok(said.every(({ time, level, message }) => time && level && message));
-    const failed = said.filter(({ level }) => level !== 'INFO');
+    // The SDK also warns if the CLI exits while one of its progress queries is being answered.
+    const failed = said.filter(
+      ({ level, message }) => level !== 'INFO' && !String(message).startsWith('Query not found'),
+    );
     const known = { operation: 'clean-up-toy', type: 'CleanUp', activity: 'records.complete' };
     assert.deepEqual(
       failed.map(({ operation, type, activity, attempt }) => ({ operation, type, activity, attempt })),
