@@ -56,7 +56,7 @@ export const GATE_FILES = {
   },
   // In this order: story expects a new sandbox, and bakes the image that the others use.
   sandbox: {
-    'test/system/story.test.ts': 4,
+    'test/system/story.test.ts': 5,
     'test/operations/admission.test.ts': 2,
     'test/operations/disturbed.test.ts': 5,
     'test/operations/failed.test.ts': 2,
@@ -101,7 +101,7 @@ export const GATE_FILES = {
   // Last, because the hostile account removes the baked images.
   alone: {
     'test/services/hollow.test.ts': 1,
-    'test/system/installed-package.test.ts': 9,
+    'test/system/installed-package.test.ts': 8,
     'test/system/real-kernel.test.ts': 12,
     'test/operations/hostile.test.ts': 5,
   },
