@@ -105,10 +105,12 @@ export class OwnZone {
   /**
    * 20 requests a second to the name of all borders, half of them over keep-alive connections. A request that gets no
    * answer for 10 s has failed.
+   *
+   * @param keepAlives one load of 10 requests a second for each
    */
-  load(): Load {
+  load(keepAlives: readonly boolean[] = [true, false]): Load {
     const url = `http://border.${this.domain}/web`;
-    const loads = [true, false].map((keepAlive) =>
+    const loads = keepAlives.map((keepAlive) =>
       startLoad({ url, rate: 10, keepAlive, lookup: lookup(), timeoutMs: 10_000 }),
     );
     // Both loads run over the same time, so their durations must not be added.
