@@ -127,7 +127,8 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
       kept.failures.filter(({ error }) => error !== 'ECONNRESET'),
       [],
     );
-    assert.equal((await fromOutside(`border.${zone.domain}`)).length, 2);
+    // The resolver can still have the answer from while border-0 was being replaced.
+    await until('both addresses', 20, async () => (await fromOutside(`border.${zone.domain}`)).length === 2);
     assert.match((await good('etcd', 'backups', zone.name)).stdout, /before-update.*proven/);
     assert.match((await zone.update({}, '--plan')).stdout, /is as the file says/);
     await zone.heals();
