@@ -54,7 +54,7 @@ async function isKnown(temporal: Client, operation: string): Promise<boolean> {
 
 const endingSchema = z.object({ type: z.string(), outcome: z.string() });
 
-/** Without a readable record nobody knows that it has ended: another server may be at work on it. */
+/** Without a readable record the operation may still be running, on another Temporal server. */
 export async function asRecorded(
   { s3, bucket }: Where,
   operation: string,
