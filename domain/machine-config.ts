@@ -178,6 +178,16 @@ export const JOIN_PHASES = [
 ] as const;
 export type JoinPhase = (typeof JOIN_PHASES)[number];
 
+/** What a machine runs, as its join agent reports it. */
+export const softwareSchema = z.object({
+  release: z.string().regex(/^\d+\.\d+\.\d+[\w.+-]*$/),
+  /** The agents that it starts. */
+  agents: z.array(z.string()),
+  /** On a border: the activities that its Temporal worker serves. */
+  activities: z.array(z.string()).optional(),
+});
+export type Software = z.infer<typeof softwareSchema>;
+
 /** What a joining machine reports in `phase.json`. Evidence for people, never a gate: the machine writes it itself. */
 export const phaseReportSchema = z.object({
   phase: z.enum(JOIN_PHASES),
@@ -187,5 +197,7 @@ export const phaseReportSchema = z.object({
   detail: z.string().optional(),
   /** When each phase of this boot began. */
   history: z.array(z.object({ phase: z.enum(JOIN_PHASES), at: z.iso.datetime() })),
+  /** Machines of 0.1.0 and 0.2.0 do not report it. */
+  software: softwareSchema.optional(),
 });
 export type PhaseReport = z.infer<typeof phaseReportSchema>;

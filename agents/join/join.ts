@@ -1,11 +1,20 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { AGENTS } from '../../domain/agents.ts';
 import { OWN_NODE } from '../../domain/discovery/names.ts';
-import { MACHINE_CONFIG_PATH, parseMachineConfig, type MachineConfig } from '../../domain/machine-config.ts';
+import {
+  MACHINE_CONFIG_PATH,
+  parseMachineConfig,
+  type MachineConfig,
+  type Software,
+} from '../../domain/machine-config.ts';
 import { authorityProfile, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authorities.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { hostsFact } from '../../domain/machines/host-relay.ts';
 import { monitoringFact } from '../../domain/machines/monitoring.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
+import { agentsOf } from '../../domain/machines/agent.ts';
+import { RELEASE } from '../../domain/release.ts';
+import { borderActivities } from '../../domain/zone/border-activities.ts';
 import { configFiles } from '../configs/index.ts';
 import { ensureKeys, noteEnds, putRequests, readCertificates, stillMissing } from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';
@@ -30,7 +39,7 @@ export async function joinZone(machine: JoinMachine): Promise<void> {
   await report.enter('metadata');
   const facts = await machine.readFacts(config);
   const store = await machine.openStore(config);
-  await report.openTo(store);
+  await report.openTo(store, softwareOf(config));
   await report.enter('hostname');
   setHostname(files, config, facts);
   const renewed = await obtainCertificates(machine, config, facts, store);
@@ -50,6 +59,14 @@ export async function joinZone(machine: JoinMachine): Promise<void> {
   await waitForHealth(machine, config);
   await report.enter('ready');
   await machine.systemd.joinAgain(Math.max(0, nextRenewal(files, profiles) - Date.now()));
+}
+
+function softwareOf(config: MachineConfig): Software {
+  return {
+    release: RELEASE,
+    agents: ['join', ...agentsOf(config, AGENTS).map(([name]) => name)],
+    ...(config.role === 'border' && { activities: borderActivities(RELEASE) }),
+  };
 }
 
 const profilesOf = (config: MachineConfig, facts: NodeFacts) =>

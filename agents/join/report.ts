@@ -1,4 +1,4 @@
-import type { JoinPhase, PhaseReport } from '../../domain/machine-config.ts';
+import type { JoinPhase, PhaseReport, Software } from '../../domain/machine-config.ts';
 import type { MachineStore } from '../host/store.ts';
 
 /** Tells how far a join is: to the journal, and to the machine's prefix once it is open. Never fails the join. */
@@ -8,13 +8,15 @@ export class JoinReport {
   readonly #history: { phase: JoinPhase; at: string }[] = [];
   #store: MachineStore | undefined;
   #detail: string | undefined;
+  #software: Software | undefined;
 
   constructor(bootId: string) {
     this.#bootId = bootId;
   }
 
   /** From here on reports reach the zone store. */
-  async openTo(store: MachineStore): Promise<void> {
+  async openTo(store: MachineStore, software?: Software): Promise<void> {
+    this.#software = software;
     this.#store = store;
     await this.#send();
   }
@@ -48,6 +50,7 @@ export class JoinReport {
       bootId: this.#bootId,
       ...(this.#detail === undefined ? {} : { detail: this.#detail }),
       history: this.#history,
+      ...(this.#software === undefined ? {} : { software: this.#software }),
     };
     try {
       await this.#store.put(this.#store.keys.phase, `${JSON.stringify(report)}\n`);

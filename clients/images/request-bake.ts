@@ -3,6 +3,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { kubernetesOf, type Extra, type Recipe } from '../../domain/recipe.ts';
+import { RELEASE } from '../../domain/release.ts';
 import type { ZoneSpec } from '../../domain/zone/spec.ts';
 import { mustBeAccount } from '../account.ts';
 import { mustHaveQuota } from '../quotas.ts';
@@ -73,6 +74,7 @@ export async function requestBake(
       ...(rootVolume && { rootVolume }),
       ...(lacks.length > 0 && { lacks: [...lacks] }),
       ...(kubernetes !== undefined && { kubernetes }),
+      release: RELEASE,
     },
   };
   const baked = await withAws(context, async (aws) => {

@@ -25,6 +25,8 @@ export const bakeContentSchema = z.strictObject({
     lacks: z.array(z.enum(EXTRAS)).optional(),
     /** Minor version, `1.36`, where the recipe says it. */
     kubernetes: z.string().optional(),
+    /** The release of the client that packed the agents, which can differ from that of the Temporal workers. */
+    release: z.string().optional(),
   }),
 });
 export type BakeContent = z.output<typeof bakeContentSchema>;

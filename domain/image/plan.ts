@@ -7,6 +7,10 @@ import type { Volume } from '../volume.ts';
 import type { BakeContent } from './bake.ts';
 import { GROUP, PROFILE, ROUTE, RULES, SUBNET, surroundings, type Surroundings } from './surroundings.ts';
 
+/** Id of the bake. Every release has set it. */
+export const BAKE_TAG = 'zonewright:bake';
+/** The release whose agents are in the image. Images of 0.1.0 and 0.2.0 lack it. */
+export const RELEASE_TAG = 'zonewright:release';
 /** Agents that are in an image with their programs: other versions have others, and not every zone needs all. */
 export const AGENTS_TAG = 'zonewright:agents';
 /** Minor version of its Kubernetes, `1.36`; images of earlier versions have none. */
@@ -87,12 +91,13 @@ export function planBake(input: BakePlanInput): BakePlan {
 
 /** Where an image comes from, as its tags say. */
 const lineage = (id: string, { sourceImageId, recipe }: BakeContent): Record<string, string> => ({
-  'zonewright:bake': id,
+  [BAKE_TAG]: id,
   'zonewright:recipe': recipe.name,
   'zonewright:recipe-digest': recipe.digest,
   'zonewright:source-image': sourceImageId,
   'zonewright:architecture': recipe.architecture,
   [AGENTS_TAG]: agentsIn(recipe).join(' '),
+  ...(recipe.release === undefined ? {} : { [RELEASE_TAG]: recipe.release }),
   ...(recipe.kubernetes === undefined ? {} : { [KUBERNETES_TAG]: recipe.kubernetes }),
 });
 

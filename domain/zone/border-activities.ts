@@ -1,0 +1,56 @@
+/**
+ * The activities that the Temporal worker on a border serves, by release. A border runs the code of its image, which can be
+ * years older than the control plane. test/domain/border-needs.test.ts compares this table with the real workers.
+ */
+
+const names = (text: string): string[] => text.trim().split(/\s+/);
+
+/** A resource handler has four activities. */
+const handlers = (kinds: string): string[] =>
+  names(kinds).flatMap((kind) => ['create', 'delete', 'describe', 'ready'].map((verb) => `${kind}.${verb}`));
+
+interface Change {
+  readonly release: string;
+  readonly added: readonly string[];
+  readonly removed?: readonly string[];
+}
+
+/** Oldest first. A release that changes nothing needs no row, and the row of a published release is never edited. */
+const CHANGES: readonly Change[] = [
+  {
+    release: '0.1.0',
+    added: [
+      ...handlers(`discovery-member disruption-budget etcd-member etcd-voter node node-admission node-cordon
+        node-out-of-service node-withdrawal service-definition service-generation service-shrink service-withdrawal`),
+      ...names(`apiserver.ready components.ready discovery.loaded discovery.look etcd.admits etcd.health etcd.mark
+        etcd.members etcd.prove etcd.releases etcd.remove etcd.restored etcd.snapshot node.drain node.empty node.look
+        nodes.list pod.answers pod.remove service.announced service.drained service.grow service.healthy service.look
+        service.projected service.running service.settle service.steady service.stop service.stopped service.thawed
+        service.undefine service.unrouted`),
+    ],
+  },
+  {
+    release: '0.2.0',
+    added: [
+      ...handlers('node-labels service-growth service-placement'),
+      ...names(`cluster.made cluster.released cluster.watch etcd.answers etcd.spares node.labels nodes.look nodes.ready
+        objects.apply objects.ready restored.add restored.forget service.gate service.instances service.reached
+        services.look services.projected services.routed`),
+    ],
+    removed: names('etcd.members service.healthy service.projected service.running service.unrouted'),
+  },
+];
+
+/** Compares two versions such as `0.2.0` and `0.10.1`. */
+export const isOlder = (release: string, than: string): boolean =>
+  release.localeCompare(than, 'en', { numeric: true }) < 0;
+
+/** The activities of a border of this release, sorted. A release that is newer than this code gets the newest list. */
+export function borderActivities(release: string): string[] {
+  const served = new Set<string>();
+  for (const change of CHANGES.filter((each) => !isOlder(release, each.release))) {
+    for (const name of change.added) served.add(name);
+    for (const name of change.removed ?? []) served.delete(name);
+  }
+  return [...served].toSorted();
+}

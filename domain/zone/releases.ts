@@ -1,0 +1,141 @@
+/** Which release of zonewright each machine of a zone runs. It asks no machine, so it also works when they are dead. */
+import { z } from 'zod';
+import { AGENTS } from '../agents.ts';
+import { batchesOf, SOME_AT_ONCE } from '../batches.ts';
+import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../image/plan.ts';
+import { machineKeys, softwareSchema, type Software } from '../machine-config.ts';
+import type { Agents } from '../machines/agent.ts';
+import type { PlanOf } from '../resources/index.ts';
+import { borderActivities } from './border-activities.ts';
+import { machineNamed } from './machine-names.ts';
+import { certificatesStep, instanceStep } from './machine-steps.ts';
+import { machineNames, type ManifestEntry, type ZoneManifest } from './manifest.ts';
+
+export type Tags = Readonly<Record<string, string>>;
+
+export interface MachineRelease {
+  /** `border-0` */
+  readonly machine: string;
+  readonly role: string;
+  /** The machine's own image, which can differ from the zone's. Null for a host outside EC2. */
+  readonly imageId: string | null;
+  /** `0.2.0` */
+  readonly release: string;
+  /** Where the release comes from: the machine's own report, the tags of its image, or how the manifest lists it. */
+  readonly source: 'report' | 'image' | 'manifest';
+  /** Its agents. Null if neither the machine nor its image names them. */
+  readonly agents: readonly string[] | null;
+  /** The activities that a border serves. Null for other roles. */
+  readonly activities: readonly string[] | null;
+}
+
+export interface ReleaseSources {
+  /** Tags by image id. An image that has been deregistered is left out. */
+  readonly imageTags: (ids: readonly string[]) => Promise<ReadonlyMap<string, Tags>>;
+  /** The text of an object in the zone store, or `undefined` if there is none. */
+  readonly text: (name: { readonly bucket: string; readonly key: string }) => Promise<string | undefined>;
+}
+
+/**
+ * The release that baked an image, or `undefined` if it has no tags of a bake (a copy, or an image of another account).
+ * 0.2.0 tagged the agents but not the release, and 0.1.0 tagged neither.
+ */
+export function imageRelease(tags: Tags): string | undefined {
+  if (tags[RELEASE_TAG] !== undefined) return tags[RELEASE_TAG];
+  if (tags[AGENTS_TAG] !== undefined) return '0.2.0';
+  return tags[BAKE_TAG] === undefined ? undefined : '0.1.0';
+}
+
+/** The release of every machine that has an instance or a host in the manifest, or only of the machines of one role. */
+export async function findReleases(
+  manifest: Pick<ZoneManifest, 'made'>,
+  sources: ReleaseSources,
+  role?: string,
+): Promise<MachineRelease[]> {
+  const machines = listedMachines(manifest).filter((machine) => role === undefined || machine.role === role);
+  const ids = [...new Set(machines.flatMap(({ imageId }) => imageId ?? []))];
+  const images = ids.length === 0 ? new Map<string, Tags>() : await sources.imageTags(ids);
+  const releases: MachineRelease[] = [];
+  for (const batch of batchesOf(machines, SOME_AT_ONCE.concurrency)) {
+    const found = batch.map((machine) =>
+      releaseOf(machine, images.get(machine.imageId ?? '') ?? {}, sources),
+    );
+    releases.push(...(await Promise.all(found)));
+  }
+  return releases;
+}
+
+interface ListedMachine extends Pick<MachineRelease, 'machine' | 'role' | 'imageId'> {
+  readonly instance: ManifestEntry;
+  readonly certificates: ManifestEntry | undefined;
+}
+
+function listedMachines(manifest: Pick<ZoneManifest, 'made'>): ListedMachine[] {
+  const parts = new Map(manifest.made.map((entry) => [entry.step, entry]));
+  return machineNames(manifest).flatMap((machine) => {
+    const instance = parts.get(instanceStep(machine));
+    if (instance === undefined) return [];
+    return {
+      machine,
+      role: machineNamed(machine)?.role ?? '',
+      imageId: (instance.plan as Partial<PlanOf<'instance'>> | undefined)?.imageId ?? null,
+      instance,
+      certificates: parts.get(certificatesStep(machine)),
+    };
+  });
+}
+
+async function releaseOf(
+  listed: ListedMachine,
+  tags: Tags,
+  sources: ReleaseSources,
+): Promise<MachineRelease> {
+  const { machine, role, imageId } = listed;
+  const tagged = imageRelease(tags);
+  // One request per machine would be slow in a large zone, and a report adds to the tags only for a border.
+  const wantsReport = tagged === undefined || (role === 'border' && RELEASE_TAG in tags);
+  const report = wantsReport ? await readReport(listed, sources) : undefined;
+  const release = report?.release ?? tagged ?? releaseInManifest(listed.instance);
+  return {
+    machine,
+    role,
+    imageId,
+    release,
+    source: report ? 'report' : tagged ? 'image' : 'manifest',
+    agents: report?.agents ?? tags[AGENTS_TAG]?.split(' ').filter((name) => runsOn(role, name)) ?? null,
+    activities: role === 'border' ? (report?.activities ?? borderActivities(release)) : null,
+  };
+}
+
+/** An image has the agents of all roles. One that this release does not know counts for every role. */
+function runsOn(role: string, agent: string): boolean {
+  const on: readonly string[] | 'every boot' = (AGENTS as Agents)[agent]?.on ?? 'every boot';
+  return on === 'every boot' || on.includes(role);
+}
+
+/**
+ * For a machine with neither a report nor image tags. Machines report since 0.3.0, so it is older. Only 0.1.0 recorded
+ * neither its version nor a root volume, and no later release can boot an image of 0.1.0.
+ */
+function releaseInManifest({ kind, owner, plan }: ManifestEntry): string {
+  const hasRoot = (plan as Partial<PlanOf<'instance'>> | undefined)?.root !== undefined;
+  return kind === 'instance' && owner.version === undefined && !hasRoot ? '0.1.0' : '0.2.0';
+}
+
+const reportSchema = z.object({ software: softwareSchema });
+
+/** The machine writes the report itself, so a malformed one counts as none. */
+async function readReport(
+  { certificates }: ListedMachine,
+  sources: ReleaseSources,
+): Promise<Software | undefined> {
+  const plan = certificates?.plan as Partial<PlanOf<'machine-certificates'>> | undefined;
+  if (plan?.bucket === undefined) return undefined;
+  const key = machineKeys(`${plan.roleId}:${plan.instanceId}`, plan.storePrefix).phase;
+  const text = await sources.text({ bucket: plan.bucket, key });
+  try {
+    return text === undefined ? undefined : reportSchema.parse(JSON.parse(text)).software;
+  } catch {
+    return undefined;
+  }
+}
