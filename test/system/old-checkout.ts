@@ -1,0 +1,88 @@
+/** A runnable checkout of an earlier release in the tool cache, and the variables that give it today's tools. */
+import { realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { cacheRoot } from '../../toolchain/cache-folder.ts';
+import { fill, packageFolder } from '../../toolchain/cache.ts';
+import { environmentVariable } from '../../toolchain/engine.ts';
+import { obtainAll } from '../../toolchain/index.ts';
+import { runCommand } from '../../toolchain/run.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
+
+/** `packages` are the npm packages that a release needs and today's code does not, at the versions of its lock file. */
+const RELEASES = {
+  '0.1.0': {
+    commit: '656dbbecca0fe616f276b99352f85c70aedc76f0',
+    packages: ['cli-table3@0.6.5', 'listr2@9.0.5'],
+  },
+  '0.2.0': { commit: '5e611f96b6cb4cfaecaacb61b58ff427d313b292', packages: [] },
+} as const;
+
+export type Release = keyof typeof RELEASES;
+
+/** The only version that these releases can run: their kubelet configuration fails on earlier ones. */
+export const OLD_KUBERNETES = '1.36.3';
+
+const SANDBOX_TOOLS = ['debian-packages', 'base-root', 'temporal', 'moto', 'versitygw', 'unbound'] as const;
+const IMAGE_TOOLS = [
+  'coredns',
+  'etcd',
+  'etcdctl',
+  'etcdutl',
+  'kube-apiserver',
+  'kube-controller-manager',
+  'kube-proxy',
+  'kube-scheduler',
+  'kubectl',
+  'kubelet',
+  'node',
+] as const;
+
+/**
+ * Unpacks the release from git, once. It uses today's `node_modules`, and finds the packages that are not there in the
+ * `node_modules` of its parent folder.
+ *
+ * @returns the root of the checkout
+ */
+export async function obtainCheckout(release: Release): Promise<string> {
+  const { commit, packages } = RELEASES[release];
+  const modules = realpathSync(join(ROOT, 'node_modules'));
+  const folder = packageFolder('zonewright', release, [commit, modules, ...packages]);
+  const make = async (partial: string): Promise<void> => {
+    await unpack(release, partial);
+    symlinkSync(modules, join(partial, 'checkout/node_modules'));
+    if (packages.length === 0) return;
+    writeFileSync(join(partial, 'package.json'), '{}\n');
+    const flags = ['--save-exact', '--ignore-scripts', '--no-audit', '--no-fund'];
+    await runCommand('npm', ['install', ...flags, ...packages], { cwd: partial });
+  };
+  await fill(folder, { make, onWait: () => {}, signal: undefined });
+  return join(folder, 'checkout');
+}
+
+async function unpack(release: Release, folder: string): Promise<void> {
+  const { commit } = RELEASES[release];
+  const archive = join(folder, 'checkout.tar');
+  try {
+    await runCommand('git', ['archive', '--prefix=checkout/', '--output', archive, commit], { cwd: ROOT });
+  } catch (cause) {
+    throw new Error(
+      `Cannot unpack release ${release}: expected a git clone that has commit ${commit}; in a shallow clone, run "git fetch --unshallow"`,
+      { cause },
+    );
+  }
+  await runCommand('tar', ['-xf', archive, '-C', folder]);
+  rmSync(archive);
+}
+
+/** The `ZONEWRIGHT_<TOOL>` variables, so that the release builds no tool itself, and a cache folder of its own. */
+export async function toolVariables(release: Release): Promise<Record<string, string>> {
+  const paths = {
+    ...(await obtainAll(SANDBOX_TOOLS)),
+    ...(await obtainAll(IMAGE_TOOLS, { pinned: true, kubernetes: OLD_KUBERNETES })),
+  };
+  return {
+    ...Object.fromEntries(Object.entries(paths).map(([tool, path]) => [environmentVariable(tool), path])),
+    ZONEWRIGHT_CACHE: join(cacheRoot(), 'releases', release),
+  };
+}
