@@ -23,7 +23,7 @@ import type { RollOptions, RollPlan, RollRequest } from './roll.ts';
 import { isSame } from '../same.ts';
 import type { ServiceSpec } from './service.ts';
 import { shapeOf, versionOf, type HealthCheck, type ServiceDefinition } from './shape.ts';
-import { mustNotPassForMachines, withoutDefaultSoak } from './deprecated.ts';
+import { mustNotPassForMachines } from './deprecated.ts';
 
 /** What somebody wants of one service. */
 export interface ServiceWish {
@@ -95,8 +95,7 @@ export const isRoll = (change: ServiceChange): change is RollPlan => 'next' in c
  * @returns `undefined` when exactly what the specification asks for runs
  * @throws {InvalidInput} when nothing would run, or nowhere
  */
-export function planChange(given: ChangeRequest): ServiceChange | undefined {
-  const request = { ...given, options: withoutDefaultSoak(given.options, given.spec) };
+export function planChange(request: ChangeRequest): ServiceChange | undefined {
   const { zone, service, spec, running, known, restart = false } = request;
   mustBeKnown(zone, service, spec, known);
   mustNotPassForMachines(service, spec, known);

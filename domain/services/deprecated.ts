@@ -97,10 +97,21 @@ export function mustNotPassForMachines(
 }
 
 /**
- * `--plan --json` prints `options.soakSeconds` even if it was not given, as 0.1.0 did. A program that starts the workflow
- * with those options must get the plan whose hash it approved.
+ * `--plan --json` prints `options.soakSeconds` even if it was not given, as 0.1.0 did, beside the hash of the plan without
+ * it. A program that starts the workflow with both must get that plan. In every other case the options are hashed as they
+ * were given, because the CLI and the workers can be of different releases and must compute the same hash.
+ *
+ * @param specsOf the services that a plan changes
  */
-export function withoutDefaultSoak(options: RollOptions, spec: ServiceSpec): RollOptions {
+export function planWithPrintedOptions<Plan extends { readonly hash: string }>(
+  { options, approvedPlan }: { readonly options: RollOptions; readonly approvedPlan?: string | undefined },
+  planWith: (options: RollOptions) => Plan,
+  specsOf: (plan: Plan) => readonly ServiceSpec[],
+): Plan {
+  const plan = planWith(options);
+  if (approvedPlan === undefined || approvedPlan === plan.hash) return plan;
   const { soakSeconds, ...others } = options;
-  return soakSeconds === defaultSoakSeconds(spec.strategy) ? others : options;
+  if (specsOf(plan).some(({ strategy }) => defaultSoakSeconds(strategy) !== soakSeconds)) return plan;
+  const printed = planWith(others);
+  return printed.hash === approvedPlan ? printed : plan;
 }
