@@ -9,7 +9,7 @@ import {
   S3ServiceException,
 } from '@aws-sdk/client-s3';
 import type { z } from 'zod';
-import { readStored } from '../domain/stored.ts';
+import { readStored, refuseNewerObject } from '../domain/stored.ts';
 import type { AwsClients } from './aws.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
@@ -25,8 +25,10 @@ export async function readSeen(
   key: string,
 ): Promise<{ readonly text: string; readonly etag: string } | undefined> {
   try {
-    const { Body, ETag = '' } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: key }));
-    return { text: (await Body?.transformToString()) ?? '', etag: ETag };
+    const { Body, ETag = '', Metadata } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: key }));
+    const text = (await Body?.transformToString()) ?? '';
+    refuseNewerObject(Metadata, bucket, key);
+    return { text, etag: ETag };
   } catch (error) {
     if (error instanceof NoSuchKey) return undefined;
     throw error;

@@ -1,6 +1,6 @@
 /** Reads documents that another release may have written. The formats and rules are in docs/stored-formats.md. */
 import { z } from 'zod';
-import { InvalidInput } from './errors.ts';
+import { InvalidInput, type InputIssue } from './errors.ts';
 import { parse } from './parse.ts';
 
 /** A stored document before it is validated. */
@@ -84,6 +84,31 @@ export const isDocument = (value: unknown): value is RawDocument =>
 
 const formatOf = (document: RawDocument): unknown => document['format'] ?? 1;
 
+/** Why this release cannot read a document, if the reason is a newer format. */
+export function newerFormatIssue(document: unknown, newest = 1): InputIssue | undefined {
+  const found = isDocument(document) ? formatOf(document) : undefined;
+  if (typeof found !== 'number' || found <= newest) return undefined;
+  const expected = `at most ${newest}; a newer release wrote this document, so upgrade zonewright`;
+  return { path: 'format', value: found, expected };
+}
+
+/** For readers that do not use `parseStored`. @throws {InvalidInput} if the format is newer than `newest` */
+export function refuseNewerFormat(document: unknown, what: string, newest = 1): void {
+  const issue = newerFormatIssue(document, newest);
+  if (issue !== undefined) throw new InvalidInput(what, [issue]);
+}
+
+/** The user-defined metadata of an S3 object. */
+export type ObjectMetadata = Readonly<Record<string, string>>;
+
+/** Carries the format number of a document whose content cannot: it is hashed or compared, or older readers refuse the field. */
+export const FORMAT_METADATA: ObjectMetadata = { format: '1' };
+
+/** @throws {InvalidInput} if the object's metadata names a newer format */
+export function refuseNewerObject(metadata: ObjectMetadata | undefined, bucket: string, key: string): void {
+  refuseNewerFormat({ format: Number(metadata?.['format']) || 1 }, `"${bucket}/${key}"`);
+}
+
 /** Fills in format 1 where the schema requires the field and the document has none. */
 function withFormat(schema: z.ZodType, document: RawDocument): RawDocument {
   const isRequired = schema instanceof z.ZodObject && schema.shape['format'] instanceof z.ZodLiteral;
@@ -92,11 +117,7 @@ function withFormat(schema: z.ZodType, document: RawDocument): RawDocument {
 
 function migrated(document: RawDocument, format: StoredFormat, what: string): RawDocument {
   const { newest = 1, migrations = [] } = format;
-  const found = formatOf(document);
-  if (typeof found === 'number' && found > newest) {
-    const expected = `at most ${newest}; a newer release wrote this document, so upgrade zonewright`;
-    throw new InvalidInput(what, [{ path: 'format', value: found, expected }]);
-  }
+  refuseNewerFormat(document, what, newest);
   return migrations.reduce(
     (current, { from, migrate }) => (formatOf(current) === from ? migrate(current) : current),
     document,

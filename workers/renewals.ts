@@ -15,7 +15,7 @@ import { forgetClients } from '../activities/pki/registrations.ts';
 import { giveSecrets } from '../activities/pki/service-secrets.ts';
 import { listObjects } from '../connections/zone-store.ts';
 import { ZonewrightError } from '../domain/errors.ts';
-import { parseStored } from '../domain/stored.ts';
+import { FORMAT_METADATA, parseStored } from '../domain/stored.ts';
 import { machineCertificates } from '../domain/resources/machine-certificates.ts';
 import { TAG_PREFIX } from '../domain/resources/resource.ts';
 import { manifestKey } from '../domain/zone/manifest.ts';
@@ -122,6 +122,12 @@ async function renew(
   const profiles = profilesOfServices(plan, services);
   const requests = await existingRequests(clients, plan, profiles, signal);
   const document = JSON.stringify(await signAll(clients, plan, requests, signal));
-  await putObject(clients.s3, name, document, { ifMatch: object.etag }, { signal, tags: object.tags });
+  await putObject(
+    clients.s3,
+    name,
+    document,
+    { ifMatch: object.etag },
+    { signal, tags: object.tags, metadata: FORMAT_METADATA },
+  );
   await giveSecrets(clients, plan, secretsOn(manifest, plan, services), signal);
 }

@@ -6,6 +6,7 @@ import { operationFolder, runText } from '../../domain/kept-text.ts';
 import { firstRunOf, operationOf } from '../../domain/operation-id.ts';
 import type { OperationInput } from '../../domain/operations/row.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
+import { FORMAT_METADATA } from '../../domain/stored.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { isAlreadyThere } from '../cloud/cloud-errors.ts';
 import { endIn, inputIn, stepsIn } from '../cloud/history.ts';
@@ -46,7 +47,13 @@ export const cutOffActs = (
       ...{ outcome, error: endIn(history), decisions, steps: [...steps, ...stepsIn(history)] },
     };
     try {
-      await putObject(s3, name, JSON.stringify(content), { ifNew: true }, { signal });
+      await putObject(
+        s3,
+        name,
+        JSON.stringify(content),
+        { ifNew: true },
+        { signal, metadata: FORMAT_METADATA },
+      );
     } catch (error) {
       if (!isAlreadyThere(error)) throw error;
     }

@@ -4,7 +4,7 @@ import { ScheduleAlreadyRunning, WorkflowNotFoundError, type Client } from '@tem
 import { scheduleOptions } from '../../domain/schedules.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec.ts';
-import { WATCH_TYPE, watchId, watchKey, watchOptions } from '../../domain/zone/watch.ts';
+import { WATCH_TYPE, watchId, watchKey, watchOptions, watchText } from '../../domain/zone/watch.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { readSchedules, readWatch } from '../cloud/kept.ts';
 import { mayChange } from '../cloud/leave.ts';
@@ -53,7 +53,7 @@ export const revivalActs = (
       ).manifest;
       const { afterSeconds, most } = selfReplace;
       const watch = { zone, environment, bucket, createdAt, approvedBy, most, afterMs: afterSeconds * 1_000 };
-      await putObject(s3, { bucket, key: Key }, JSON.stringify(watch), undefined, { signal });
+      await putObject(s3, { bucket, key: Key }, watchText(watch), undefined, { signal });
       await mayChange('StartWorkflowExecution');
       await temporal.workflow.start(WATCH_TYPE, watchOptions(watch));
     },

@@ -3,6 +3,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { operationFolder, pageKey, type PageName } from '../../domain/kept-text.ts';
 import { machineFolders } from '../../domain/zone/destroy.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
+import { FORMAT_METADATA } from '../../domain/stored.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { emptyFolders } from '../cloud/object-removal.ts';
 import { putObject } from '../cloud/objects.ts';
@@ -57,7 +58,8 @@ export const storeActs = (
   /** A text that is too long for one payload is written page by page; written again, it is the later one. */
   'page.write': asActivity('write a page', async ({ text, ...page }: PageWrite) => {
     const name = { bucket: zoneStore, key: pageKey(page) };
-    await putObject(s3, name, text, undefined, { signal: Context.current().cancellationSignal });
+    const signal = Context.current().cancellationSignal;
+    await putObject(s3, name, text, undefined, { signal, metadata: FORMAT_METADATA });
   }),
 
   /** Written once: a second record of an operation has the next number. */
@@ -73,7 +75,7 @@ export const storeActs = (
     for (let n = number ?? 1; ; n++) {
       const name = { bucket: zoneStore, key: `${operationFolder(operation)}${n}.json` };
       try {
-        await putOnce(s3, name, content);
+        await putOnce(s3, name, content, FORMAT_METADATA);
         return { key: name.key };
       } catch (error) {
         const taken = error instanceof ZonewrightError && error.type === 'Conflict';

@@ -17,7 +17,11 @@ export async function readWatch(
 ): Promise<KeptWatch | undefined> {
   const name = { bucket, key: watchKey(zone) };
   const object = await readObject(s3, name, signal);
-  return object && readStored(keptWatchSchema, object.text, `watch "${name.key}"`);
+  if (object === undefined) return undefined;
+  const watch = readStored(keptWatchSchema, object.text, `watch "${name.key}"`);
+  // The watch is a workflow input and part of the plan of `zone adopt`, whose hash must not depend on the format number.
+  Reflect.deleteProperty(watch, 'format');
+  return watch;
 }
 
 /** Schedules that are about one of these, in the order of their ids. @param about zones and environments */

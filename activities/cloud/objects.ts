@@ -10,6 +10,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { attemptOf, ownsByTags, TAG_PREFIX, type Owner } from '../../domain/resources/resource.ts';
 import { orAbsent, unlessGone } from './cloud-errors.ts';
 import { allPages } from '../../domain/pages.ts';
+import { refuseNewerObject, type ObjectMetadata } from '../../domain/stored.ts';
 import { underLeave } from './leave.ts';
 
 export interface ObjectName {
@@ -40,7 +41,9 @@ export const metadataOf = (tags: Tags): Record<string, string> =>
 
 export const tagsOfMetadata = (metadata: Tags = {}): Record<string, string> =>
   Object.fromEntries(
-    Object.entries(metadata).map(([key, value]) => [key.replace('-', ':'), decodeURIComponent(value)]),
+    Object.entries(metadata)
+      .filter(([key]) => key !== 'format')
+      .map(([key, value]) => [key.replace('-', ':'), decodeURIComponent(value)]),
   );
 
 export const ownsObject = (owner: Owner, object: Pick<StoredObject, 'tags'>): boolean =>
@@ -54,6 +57,7 @@ export const GROWING_BYTES = 64 * 1_048_576;
  * A small object as text, `undefined` when there is none.
  *
  * @throws {ZonewrightError} `GateFailed` when it is larger than `maxBytes`
+ * @throws {InvalidInput} when its metadata names a newer format
  */
 export async function readObject(
   s3: S3Client,
@@ -70,8 +74,10 @@ export async function readObject(
       `Cannot read "${Bucket}/${Key}": it has ${answer.ContentLength} bytes, expected at most ${maxBytes}`,
     );
   }
+  const text = (await answer.Body?.transformToString()) ?? '';
+  refuseNewerObject(answer.Metadata, Bucket, Key);
   return {
-    text: (await answer.Body?.transformToString()) ?? '',
+    text,
     etag: answer.ETag ?? '',
     versionId: answer.VersionId ?? 'null',
     modifiedAt: answer.LastModified ?? new Date(0),
@@ -91,14 +97,14 @@ export async function putObject(
   { bucket: Bucket, key: Key }: ObjectName,
   text: string,
   condition: Condition | undefined,
-  { signal, tags = {}, contentType = 'application/json' }: PutOptions,
+  { signal, tags = {}, metadata, contentType = 'application/json' }: PutOptions,
 ): Promise<{ etag: string; versionId: string }> {
   const command = new PutObjectCommand({
     Bucket,
     Key,
     Body: Buffer.from(text),
     ContentType: contentType,
-    Metadata: metadataOf(tags),
+    Metadata: { ...metadata, ...metadataOf(tags) },
     ...(condition && 'ifNew' in condition ? { IfNoneMatch: '*' } : {}),
     ...(condition && 'ifMatch' in condition ? { IfMatch: condition.ifMatch } : {}),
   });
@@ -136,6 +142,8 @@ export async function mustBeWritable(s3: S3Client, name: ObjectName, signal: Abo
 export interface PutOptions {
   readonly signal: AbortSignal;
   readonly tags?: Tags;
+  /** In addition to the owner tags. */
+  readonly metadata?: ObjectMetadata | undefined;
   readonly contentType?: string;
 }
 

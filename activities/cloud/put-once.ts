@@ -2,6 +2,7 @@ import { Context } from '@temporalio/activity';
 import type { S3Client } from '@aws-sdk/client-s3';
 import { isDeepStrictEqual } from 'node:util';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
+import type { ObjectMetadata } from '../../domain/stored.ts';
 import { isAlreadyThere } from './cloud-errors.ts';
 import { jsonOf, overSeen, putObject, readObject, type ObjectName } from './objects.ts';
 
@@ -10,11 +11,16 @@ import { jsonOf, overSeen, putObject, readObject, type ObjectName } from './obje
  *
  * @throws {ZonewrightError} `Conflict` when there is another
  */
-export async function putOnce(s3: S3Client, name: ObjectName, content: unknown): Promise<void> {
+export async function putOnce(
+  s3: S3Client,
+  name: ObjectName,
+  content: unknown,
+  metadata?: ObjectMetadata,
+): Promise<void> {
   const signal = Context.current().cancellationSignal;
   const text = JSON.stringify(content);
   try {
-    await putObject(s3, name, text, { ifNew: true }, { signal });
+    await putObject(s3, name, text, { ifNew: true }, { signal, metadata });
   } catch (error) {
     if (!isAlreadyThere(error)) throw error;
     const there = await readObject(s3, name, signal);

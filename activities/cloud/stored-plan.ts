@@ -7,6 +7,7 @@ import type { Planned, PlanMade } from '../../domain/planners.ts';
 import type { StoredText } from '../../domain/resources/instance.ts';
 import { pageKey, type PageName } from '../../domain/kept-text.ts';
 import { planKey } from '../../domain/stored-plan.ts';
+import { FORMAT_METADATA } from '../../domain/stored.ts';
 import { isAlreadyThere } from './cloud-errors.ts';
 import { GROWING_BYTES, putObject, readObject } from './objects.ts';
 
@@ -23,7 +24,7 @@ export const planStore = (s3: S3Client, bucket: string): PlanStore => ({
   read: async (key, signal) => (await readObject(s3, { bucket, key }, signal, GROWING_BYTES))?.text,
   write: async (key, text, signal) => {
     try {
-      await putObject(s3, { bucket, key }, text, { ifNew: true }, { signal });
+      await putObject(s3, { bucket, key }, text, { ifNew: true }, { signal, metadata: FORMAT_METADATA });
       return true;
     } catch (error) {
       if (isAlreadyThere(error)) return false;

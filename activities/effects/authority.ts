@@ -1,4 +1,4 @@
-import { readStored } from '../../domain/stored.ts';
+import { FORMAT_METADATA, readStored } from '../../domain/stored.ts';
 import {
   AUTHORITY_IDS,
   authorityProfile,
@@ -53,7 +53,13 @@ export const authorityEffect = (
       certificate: pair.certificatePem,
       key: await seal(kms, pair.keyPem, placeOf(name), signal),
     };
-    await putObject(s3, name, JSON.stringify(content), { ifNew: true }, { tags, signal });
+    await putObject(
+      s3,
+      name,
+      JSON.stringify(content),
+      { ifNew: true },
+      { tags, signal, metadata: FORMAT_METADATA },
+    );
     return refOf(plan, pair.certificatePem);
   },
 

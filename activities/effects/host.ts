@@ -34,7 +34,7 @@ export const hostEffect = (
     await putObject(
       s3,
       { bucket, key: hostKeys(zone, id).invitation },
-      JSON.stringify(invitation),
+      JSON.stringify({ format: 1, ...invitation }),
       { ifNew: true },
       { tags, signal },
     );

@@ -1,5 +1,5 @@
 import { machineCertificatesSchema, type MachineCertificates } from '../../domain/machine-config.ts';
-import { readStored } from '../../domain/stored.ts';
+import { FORMAT_METADATA, readStored } from '../../domain/stored.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { mayChange } from '../cloud/leave.ts';
@@ -55,7 +55,7 @@ export const machineCertificatesEffect = (
       resultName(plan),
       JSON.stringify(document),
       { ifNew: true },
-      { tags, signal },
+      { tags, signal, metadata: FORMAT_METADATA },
     );
     return refOf(plan, document);
   },

@@ -2,7 +2,7 @@
  * OAuth 2.0 clients of services. One is registered when the first machine needs it, by the worker that gives it its secrets, and
  * removed once no service has it: what the records of zones say is brought about, whichever operation wrote it.
  */
-import { readStored } from '../../domain/stored.ts';
+import { FORMAT_METADATA, readStored } from '../../domain/stored.ts';
 import {
   metadataOf,
   REGISTRATIONS,
@@ -58,7 +58,13 @@ export async function registerClients(
     };
     try {
       const sealed = await seal(store.kms, JSON.stringify(known), placeOf(name), signal);
-      await putObject(store.s3, name, JSON.stringify(sealed), { ifNew: true }, { signal });
+      await putObject(
+        store.s3,
+        name,
+        JSON.stringify(sealed),
+        { ifNew: true },
+        { signal, metadata: FORMAT_METADATA },
+      );
     } catch (error) {
       // What was kept may be this very client, though the answer was lost. One too many does no harm, one that is gone does.
       const kept = await open(store, name, signal);

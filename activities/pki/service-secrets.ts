@@ -2,6 +2,7 @@
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { secretsRequest, type Secret, type SecretValues } from '../../domain/services/secrets.ts';
+import { FORMAT_METADATA } from '../../domain/stored.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { putObject, readObject } from '../cloud/objects.ts';
 import { keysOf } from './machine-document.ts';
@@ -59,7 +60,7 @@ async function give(
   const values: SecretValues = all.filter((value) => value !== undefined);
   const answer = JSON.stringify(sealForMachine(request.text, purpose, JSON.stringify(values)));
   const key = keysOf(plan).secrets(id);
-  await putObject(clients.s3, { bucket, key }, answer, undefined, { signal });
+  await putObject(clients.s3, { bucket, key }, answer, undefined, { signal, metadata: FORMAT_METADATA });
   if (refused) throw refused;
   const lost = secrets.filter((_, at) => all[at] === undefined);
   if (lost.length === 0) return;

@@ -20,6 +20,7 @@ import {
   type RouterReport,
 } from '../../domain/discovery/values.ts';
 import { parse } from '../../domain/parse.ts';
+import { refuseNewerFormat } from '../../domain/stored.ts';
 import { withDiscovery } from '../cloud/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd.ts';
 
@@ -112,7 +113,10 @@ function reasonOf(service: string, problems = '[]'): string {
 const lastOf = (key: Buffer | string): string => key.toString().split('/').at(-1) ?? '';
 
 function definitionOf(service: string, text: string): Definition {
-  return parse(definitionSchema, valueOf(text), `definition "${definitionKey(service)}"`);
+  const value = valueOf(text);
+  const what = `definition "${definitionKey(service)}"`;
+  refuseNewerFormat(value, what);
+  return parse(definitionSchema, value, what);
 }
 
 /** What is no JSON stays the text that it is, which no schema of ours takes. */

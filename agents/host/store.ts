@@ -17,6 +17,7 @@ import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { machineKeys, type MachineConfig } from '../../domain/machine-config.ts';
 import { SEALING_KEY } from '../../domain/store-keys.ts';
+import { refuseNewerObject } from '../../domain/stored.ts';
 
 export interface Fetched {
   /** Hexadecimal. */
@@ -59,8 +60,10 @@ export async function openMachineStore({ region, bucket, storePrefix }: Place): 
     },
     async get(key) {
       try {
-        const { Body } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: key }));
-        return await Body?.transformToString();
+        const { Body, Metadata } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: key }));
+        const text = await Body?.transformToString();
+        refuseNewerObject(Metadata, bucket, key);
+        return text;
       } catch (error) {
         if (isAbsent(error)) return undefined;
         throw error;

@@ -53,7 +53,7 @@ export class JoinReport {
       ...(this.#software === undefined ? {} : { software: this.#software }),
     };
     try {
-      await this.#store.put(this.#store.keys.phase, `${JSON.stringify(report)}\n`);
+      await this.#store.put(this.#store.keys.phase, `${JSON.stringify({ format: 1, ...report })}\n`);
       await this.#store.put(this.#store.keys.log, `${this.#lines.join('\n')}\n`);
     } catch (error) {
       console.error('cannot report:', (error as Error).message);

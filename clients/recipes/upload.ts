@@ -2,6 +2,7 @@ import { createReadStream } from 'node:fs';
 import { HeadObjectCommand, PutObjectCommand, S3ServiceException, type S3Client } from '@aws-sdk/client-s3';
 import { recipeKey } from '../../domain/archive.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
+import { FORMAT_METADATA, refuseNewerObject } from '../../domain/stored.ts';
 import type { PackedRecipe } from './pack.ts';
 
 /** Where the builder finds a recipe, and what it must be. A reference small enough for any history. */
@@ -42,6 +43,7 @@ export async function storedChecksum(
 ): Promise<string | undefined> {
   try {
     const head = await s3.send(new HeadObjectCommand({ Bucket: bucket, Key: key }));
+    refuseNewerObject(head.Metadata, bucket, key);
     return head.Metadata?.['sha256'] ?? 'no checksum';
   } catch (error) {
     if (error instanceof S3ServiceException && error.$metadata.httpStatusCode === 404) return undefined;
@@ -64,7 +66,7 @@ async function put(
         ContentLength: bytes,
         ContentType: 'application/gzip',
         ChecksumSHA256: Buffer.from(archiveSha256, 'hex').toString('base64'),
-        Metadata: { sha256: archiveSha256 },
+        Metadata: { ...FORMAT_METADATA, sha256: archiveSha256 },
         IfNoneMatch: '*',
       }),
       // Some hundred megabytes take as long as they take.

@@ -1,6 +1,7 @@
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import type { AwsClients } from '../../connections/aws.ts';
 import { servicesKey, servicesText, type ServicesSpec } from '../../domain/services/spec.ts';
+import { FORMAT_METADATA } from '../../domain/stored.ts';
 
 /** Puts services into the zone store, where the operation finds them that is told their hash. */
 export async function sendServices(
@@ -9,5 +10,7 @@ export async function sendServices(
   services: ServicesSpec,
 ): Promise<void> {
   const { digest, text } = servicesText(services);
-  await s3.send(new PutObjectCommand({ Bucket: bucket, Key: servicesKey(digest), Body: text }));
+  await s3.send(
+    new PutObjectCommand({ Bucket: bucket, Key: servicesKey(digest), Body: text, Metadata: FORMAT_METADATA }),
+  );
 }

@@ -17,6 +17,7 @@ import {
   type RenderedResources,
   type ResourceSource,
 } from '../../domain/zone/initial-resources.ts';
+import { FORMAT_METADATA } from '../../domain/stored.ts';
 import { parseManifests } from './manifest-text.ts';
 import { renderChart, type Helm } from './charts.ts';
 
@@ -116,7 +117,9 @@ export const sendResources = async (
   rendered: readonly Rendered[],
 ): Promise<void> => {
   const puts = rendered.map(({ digest, text }) =>
-    s3.send(new PutObjectCommand({ Bucket, Key: renderedKey(digest), Body: text })),
+    s3.send(
+      new PutObjectCommand({ Bucket, Key: renderedKey(digest), Body: text, Metadata: FORMAT_METADATA }),
+    ),
   );
   await Promise.all(puts);
 };

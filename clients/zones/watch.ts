@@ -7,6 +7,7 @@ import {
   watchId,
   watchKey,
   watchOptions,
+  watchText,
   type KeptWatch,
   type Watched,
   type WatchRules,
@@ -24,7 +25,7 @@ export type WatchState = { readonly zone: string; readonly watched: boolean } & 
 
 /** Another begins in the place of one that is there: the rules are those of the last who said any. */
 export async function beginWatch(client: Client, aws: S3, watch: KeptWatch): Promise<void> {
-  await writeText(aws, watch.bucket, watchKey(watch.zone), JSON.stringify(watch));
+  await writeText(aws, watch.bucket, watchKey(watch.zone), watchText(watch));
   await client.workflow.start(WATCH_TYPE, watchOptions(watch));
 }
 

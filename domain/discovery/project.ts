@@ -1,5 +1,6 @@
 import type { z } from 'zod';
 import { contains, parseAddress, parseCidr } from '../network/cidr.ts';
+import { newerFormatIssue } from '../stored.ts';
 import type { Reach } from './claims.ts';
 import { DEFINITIONS, MEMBERS, parseNodeKey, SERVICE_NAME } from './keys.ts';
 import { share } from './share.ts';
@@ -160,7 +161,10 @@ export function readAll<S extends z.ZodType>(
 /** The value, or in a sentence why it cannot be read. */
 function readValue<S extends z.ZodType>(schema: S, text: string): z.output<S> | string {
   try {
-    const read = schema.safeParse(JSON.parse(text));
+    const value: unknown = JSON.parse(text);
+    const newer = newerFormatIssue(value);
+    if (newer !== undefined) return `its value has format ${String(newer.value)}, expected ${newer.expected}`;
+    const read = schema.safeParse(value);
     if (read.success) return read.data;
     const [issue] = read.error.issues;
     return `cannot read its value at "${issue?.path.join('.')}": ${issue?.message}`;

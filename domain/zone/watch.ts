@@ -115,6 +115,9 @@ export const keptWatchSchema = z.object({
 });
 export type KeptWatch = z.output<typeof keptWatchSchema>;
 
+/** The text that the zone store keeps. */
+export const watchText = (watch: KeptWatch): string => JSON.stringify({ format: 1, ...watch });
+
 export const watchKey = (zone: string): string => `watches/${zone}.json`;
 
 /** As Temporal is asked for it: in the place of one that is there. */

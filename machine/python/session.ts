@@ -87,7 +87,7 @@ class Session:
         self.sender.join()
         self.flush()
         try:
-            retried(600, lambda: self.store.put(self.result_key, json.dumps(result).encode()))
+            retried(600, lambda: self.store.put(self.result_key, json.dumps({"format": 1, **result}).encode()))
         except Exception as error:
             print("cannot leave the result: %s" % error, flush=True)
         subprocess.run(os.environ.get("ZONEWRIGHT_POWER_OFF", "systemctl poweroff --no-block").split())

@@ -78,7 +78,8 @@ suite('access for people', () => {
     assert.ok(life > 3_590_000 && life <= 3_600_000, `${life} ms`);
     const records = await versionsBelow(cloud.clients.s3, bucket, 'zones/zone03/access/', signal);
     const record = await readObject(cloud.clients.s3, { bucket, key: records[0]?.key ?? '' }, signal);
-    const { person, aws, expiresAt, serial } = JSON.parse(record?.text ?? '{}');
+    const { format, person, aws, expiresAt, serial } = JSON.parse(record?.text ?? '{}');
+    assert.equal(format, 1);
     assert.deepEqual([person, aws, expiresAt], ['alice@example.com', ADMIN_ARN, pass.expiresAt]);
     assert.equal(serial, certificate.serialNumber.toLowerCase());
   });

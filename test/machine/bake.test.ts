@@ -127,6 +127,9 @@ test('a bake installs what the recipe says, cleans the machine and powers it off
   const packed = await pack('echo installed > "$ZONEWRIGHT_BAKE_ROOT/opt/web/installed"; echo working');
   const calls = await runUserData(bake('bake-1', packed), root);
 
+  assert.partialDeepStrictEqual(JSON.parse(await store.get(bakeResultKey('bake-1', INSTANCE))), {
+    format: 1,
+  });
   assert.deepEqual(await bakeResult('bake-1'), { ok: true, seconds: (await bakeResult('bake-1')).seconds });
   assert.match(
     await store.get(bakeLogKey('bake-1', INSTANCE)),

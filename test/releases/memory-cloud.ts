@@ -1,7 +1,7 @@
 /** S3, KMS and EC2 in memory: enough to run the code that reads and writes stored documents, without starting a server. */
 import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
-import { NoSuchKey, S3Client } from '@aws-sdk/client-s3';
+import { NoSuchKey, NotFound, S3Client } from '@aws-sdk/client-s3';
 import type { Clients } from '../../activities/cloud/clients.ts';
 
 export interface MemoryObject {
@@ -64,6 +64,11 @@ function s3Handlers(objects: MemoryCloud['objects'], put: MemoryCloud['put']): H
       const { text, metadata, modifiedAt } = object;
       const Body = Object.assign(Readable.from([text]), { transformToString: () => Promise.resolve(text) });
       return { Body, ETag: etagOf(text), Metadata: metadata, LastModified: modifiedAt };
+    },
+    HeadObjectCommand({ Key }) {
+      const object = objects.get(Key);
+      if (object === undefined) throw new NotFound({ message: Key, $metadata: { httpStatusCode: 404 } });
+      return { Metadata: object.metadata };
     },
     PutObjectCommand({ Key, Body, Metadata }) {
       put(Key, Body.toString(), Metadata);

@@ -17,6 +17,7 @@ import { storeActs } from '../../activities/acts/store.ts';
 import { storeOf } from '../../activities/cloud/backup-store.ts';
 import { writeHolding } from '../../activities/cloud/holdings.ts';
 import { mustReadManifest } from '../../activities/cloud/manifests.ts';
+import { planStore } from '../../activities/cloud/stored-plan.ts';
 import { authorityEffect } from '../../activities/effects/authority.ts';
 import { etcdBackupEffect } from '../../activities/effects/etcd-backup.ts';
 import { hostEffect } from '../../activities/effects/host.ts';
@@ -29,7 +30,8 @@ import { note, OUTBOX, type Outbox } from '../../clients/notify/outbox.ts';
 import type { Receiver } from '../../clients/notify/settings.ts';
 import { writeArchive } from '../../clients/recipes/write-archive.ts';
 import { readServices } from '../../clients/services/read-services.ts';
-import { readResources } from '../../clients/zones/initial-resources.ts';
+import { sendServices } from '../../clients/services/send-services.ts';
+import { readResources, sendResources } from '../../clients/zones/initial-resources.ts';
 import { canonicalListing, recipeKey } from '../../domain/archive.ts';
 import * as keys from '../../domain/discovery/keys.ts';
 import * as values from '../../domain/discovery/values.ts';
@@ -45,17 +47,15 @@ import { planApply } from '../../domain/services/apply.ts';
 import { groundOf } from '../../domain/services/ground.ts';
 import { rollOptionsSchema } from '../../domain/services/roll.ts';
 import { secretKey, withValue } from '../../domain/services/secret-versions.ts';
-import { servicesKey, servicesText } from '../../domain/services/spec.ts';
 import { planKey, splitPlan } from '../../domain/stored-plan.ts';
 import { profileStep } from '../../domain/zone/access-steps.ts';
 import { machineConfig } from '../../domain/zone/configuration.ts';
 import { zoneFactsSchema } from '../../domain/zone/facts.ts';
-import { renderedKey } from '../../domain/zone/initial-resources.ts';
 import { layOut, placeMachine } from '../../domain/zone/layout.ts';
 import { refsOf, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import { planZone } from '../../domain/zone/plan.ts';
 import { existingZoneSpecSchema } from '../../domain/zone/spec.ts';
-import { keptWatchSchema, watchKey } from '../../domain/zone/watch.ts';
+import { keptWatchSchema, watchKey, watchText } from '../../domain/zone/watch.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { readRecordedRun, type RecordedRun } from './recorded-run.ts';
@@ -77,8 +77,9 @@ interface Recording {
  * Replaces the contents of `folder` with samples.
  *
  * @param histories folder of recorded histories; default: that of the newest release
+ * @returns the store that the samples were copied from; only it has their S3 metadata
  */
-export async function recordStoredSamples(folder: string, histories?: string): Promise<void> {
+export async function recordStoredSamples(folder: string, histories?: string): Promise<MemoryCloud> {
   const from = histories ?? (await newestHistories());
   const run = (type: string, ending = 'completed'): RecordedRun =>
     readRecordedRun(join(from, `${type}-${ending}.json`));
@@ -106,6 +107,7 @@ export async function recordStoredSamples(folder: string, histories?: string): P
     Object.fromEntries(Object.entries(SCHEMAS).map(([format, [, schema]]) => [format, acceptedBy(schema)])),
   );
   await write('README.md', README);
+  return cloud;
 }
 
 /** What this release's reader accepts, as JSON Schema, to check what later releases write. Readers accept unknown keys. */
@@ -129,13 +131,14 @@ async function newestHistories(): Promise<string> {
 const contextOf = (owner: Owner): EffectContext => ({ owner, tags: {}, signal }) as unknown as EffectContext;
 
 async function createZone(
-  { clients, put }: MemoryCloud,
+  { clients }: MemoryCloud,
   creation: RecordedRun,
 ): Promise<Pick<Recording, 'bucket' | 'manifest'>> {
   const acts = manifestActs(clients, { dns: undefined as never });
   const opening = creation.inputOf<Parameters<(typeof acts)['manifest.open']>[0]>('manifest.open');
   const [spec, facts] = [existingZoneSpecSchema.parse(opening.spec), zoneFactsSchema.parse(opening.facts)];
-  put(planKey(opening.operation), splitPlan(planZone(spec, facts, nodeUserData), opening).text);
+  const { text } = splitPlan(planZone(spec, facts, nodeUserData), opening);
+  await planStore(clients.s3, opening.bucket).write(planKey(opening.operation), text, signal);
   await acts['manifest.open']({ ...opening, spec, facts });
   for (const input of creation.inputsOf<never>('manifest.note')) await acts['manifest.note'](input);
   const { manifest } = await mustReadManifest(clients.s3, opening, signal);
@@ -200,8 +203,7 @@ async function recordServices({ cloud, bucket, manifest, write }: Recording, fol
   const example = await readFile(join(ROOT, 'examples/services.yml'), 'utf8');
   await write('services.yml', example.replace(/^#.*\n/gm, '') + stringify(SECOND_SERVICE));
   const services = await readServices(join(folder, 'services.yml'));
-  const sent = servicesText(services);
-  cloud.put(servicesKey(sent.digest), sent.text);
+  await sendServices(cloud.clients, bucket, services);
   // The recorded zone may be older than the CA for services.
   const ground = { ...groundOf(manifest, undefined), hasServicesAuthority: true };
   const options = rollOptionsSchema.parse({});
@@ -275,8 +277,8 @@ async function recordEnvironment({
   });
   cloud.put(scheduleKey(id), JSON.stringify(schedule));
   const watch = keptWatchSchema.parse(run('ZoneWatch', 'replaced').input);
-  cloud.put(watchKey(watch.zone), JSON.stringify(watch));
-  const outbox: Outbox = { began: at, lookedAt: at, events: {} };
+  cloud.put(watchKey(watch.zone), watchText(watch));
+  const outbox: Outbox = { format: 1, began: at, lookedAt: at, events: {} };
   const notification = { id: '1', event: 'failed', at, environment: 'dev', text: 'It failed', zone } as const;
   note(outbox, 'failed', notification, [{ name: 'team', events: ['failed'] } as Receiver]);
   cloud.put(OUTBOX, JSON.stringify(outbox));
@@ -312,14 +314,13 @@ async function recordImage({ cloud, run, write }: Recording, folder: string): Pr
   await writeArchive(entries, join(folder, path));
 }
 
-async function recordResources({ cloud }: Recording): Promise<void> {
+async function recordResources({ cloud, bucket }: Recording): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'zonewright-sample-'));
   try {
     const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'settings' }, data: { a: 'b' } };
     await writeFile(join(folder, 'settings.yaml'), stringify(object));
     const source = { name: 'settings', path: 'settings.yaml', namespace: 'tools' };
-    for (const { digest, text } of await readResources([source], folder, undefined as never))
-      cloud.put(renderedKey(digest), text);
+    await sendResources(cloud.clients, bucket, await readResources([source], folder, undefined as never));
   } finally {
     await rm(folder, { recursive: true });
   }

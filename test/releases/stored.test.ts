@@ -13,6 +13,7 @@ import { extract } from 'tar-stream';
 import { z } from 'zod';
 import { storeOf } from '../../activities/cloud/backup-store.ts';
 import { readHolding } from '../../activities/cloud/holdings.ts';
+import { readWatch } from '../../activities/cloud/kept.ts';
 import { planStore, readPlan } from '../../activities/cloud/stored-plan.ts';
 import { mustReadServices, readActiveGround } from '../../activities/cloud/zone-services.ts';
 import { machineCertificatesEffect } from '../../activities/effects/machine-certificates.ts';
@@ -213,8 +214,10 @@ for (const release of releases) {
       // A worker node may not have the border's certificate.
       cloud.put(request('operator'), cloud.objects.get(request('kube-proxy'))?.text ?? '');
       assert.deepEqual(await signRenewals(cloud.clients, bucket, signal), { signed: 3, problems: [] });
-      for (const { key } of machines)
+      for (const { key } of machines) {
         assertRenewed(cloud.objects.get(key)?.text ?? '', samples.get(`store/${key}`) ?? '');
+        assert.deepEqual(cloud.objects.get(key)?.metadata, { format: '1', 'zonewright-zone': zone });
+      }
     });
 
     test('the certificates of its machines match their plans, and can be removed', async () => {
@@ -233,10 +236,11 @@ for (const release of releases) {
 
 describe('what this checkout stores', () => {
   let samples: Samples;
+  let written: MemoryCloud;
   before(async () => {
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-stored-'));
     try {
-      await recordStoredSamples(folder);
+      written = await recordStoredSamples(folder);
       samples = readSamples(folder);
     } finally {
       rmSync(folder, { recursive: true, force: true });
@@ -245,6 +249,24 @@ describe('what this checkout stores', () => {
 
   test('the recorder writes a sample of every format', () => {
     assert.deepEqual([...new Set(documentsAmong(samples).map(({ format }) => format))], Object.keys(SCHEMAS));
+  });
+
+  test('every document in the store has a format number, in its content or else in its metadata', () => {
+    const unnumbered = [...written.objects]
+      .filter(([key]) => !key.endsWith('.pem') && !key.endsWith('/result.json')) // The latter is copied from a history.
+      .filter(([, { text, metadata }]) => JSON.parse(text).format !== 1 && metadata?.['format'] !== '1');
+    assert.deepEqual(
+      unnumbered.map(([key]) => key),
+      [],
+    );
+  });
+
+  test('a watch is read without its format number, which would change the plan of zone adopt', async () => {
+    const [key = '', { text = '' } = {}] =
+      [...written.objects].find(([one]) => one.startsWith('watches/')) ?? [];
+    const { format, ...watch } = JSON.parse(text) as Record<string, unknown>;
+    assert.equal(format, 1);
+    assert.deepEqual(await readWatch(written.clients.s3, bucket, basename(key, '.json'), signal), watch);
   });
 
   // Borders, agents and draining workers of 0.2.0 and later keep running after an upgrade.

@@ -1,6 +1,6 @@
 /** One unreadable document is named, hides no other, and never causes a deletion. */
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { backupsActs } from '../../activities/acts/backups.ts';
@@ -10,10 +10,17 @@ import { manifestActs } from '../../activities/acts/manifests.ts';
 import { servicesRecordActs } from '../../activities/acts/services-record.ts';
 import { storeOf } from '../../activities/cloud/backup-store.ts';
 import { readSchedules } from '../../activities/cloud/kept.ts';
-import { readActiveGround } from '../../activities/cloud/zone-services.ts';
+import { planStore, readPlan } from '../../activities/cloud/stored-plan.ts';
+import { mustReadServices, readActiveGround } from '../../activities/cloud/zone-services.ts';
+import { renderedLooks } from '../../activities/looks/initial-resources.ts';
+import { readAuthority } from '../../activities/pki/authority-store.ts';
 import { findRecord, records } from '../../clients/operations/records.ts';
+import { storedChecksum } from '../../clients/recipes/upload.ts';
 import { listManifests, listManifestsFor } from '../../clients/zones/manifests.ts';
 import { mayBeRemoved, type CutOff } from '../../domain/cut-off.ts';
+import { definitionKey } from '../../domain/discovery/keys.ts';
+import { project } from '../../domain/discovery/project.ts';
+import type { Entry } from '../../domain/discovery/values.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
 import { changeRetention, withRules } from '../../domain/etcd/retention-record.ts';
 import { storedSecretSchema, withValue } from '../../domain/services/secret-versions.ts';
@@ -147,6 +154,56 @@ test('an unreadable schedule is named, and the others are listed', async () => {
     [`backup-${zone}`],
   );
   assert.match(errors.join(), /schedules\/broken\.json/);
+});
+
+test('a newer format in the metadata of an object is refused by name, by each reader', async () => {
+  const cloud = sampleCloud();
+  const { clients } = cloud;
+  const { s3 } = clients;
+  const digestIn = (key: string): string => basename(key, '.json');
+  const readers: readonly (readonly [RegExp, (key: string) => Promise<unknown>])[] = [
+    [/plan\.json$/, (key) => readPlan(planStore(s3, bucket), basename(dirname(key)), signal)],
+    [/^operations.*1\.json$/, (key) => findRecord(clients, bucket, basename(dirname(key)))],
+    [/^services\//, (key) => mustReadServices(s3, { bucket, services: digestIn(key) }, signal)],
+    [
+      /^resources\//,
+      (key) =>
+        new MockActivityEnvironment().run(renderedLooks(clients)['resources.page'], {
+          bucket,
+          digest: digestIn(key),
+          from: 0,
+        }),
+    ],
+    [/^recipes\//, (key) => storedChecksum(s3, bucket, key)],
+    [
+      /etcd\/key\.sealed$/,
+      () => readAuthority(s3, { bucket, prefix: `zones/${zone}/pki`, profile: 'etcd' }, signal),
+    ],
+  ];
+  for (const [pattern, read] of readers) {
+    const [key, { text }] =
+      [...cloud.objects].find(([one]) => pattern.test(one)) ?? assert.fail(String(pattern));
+    cloud.put(key, text, { format: '1' });
+    assert.notEqual(await read(key), undefined, key);
+    cloud.put(key, text, { format: '2' });
+    await assert.rejects(
+      read(key),
+      ({ message }: Error) => message.includes(key) && message.includes('upgrade zonewright'),
+      key,
+    );
+  }
+});
+
+test('the projector names a discovery value of a newer format, and reads the others', () => {
+  const entry = (key: string, more: object): Entry => ({
+    key,
+    value: JSON.stringify({ scheme: 'http', port: 80, ...more }),
+    created: 1,
+  });
+  const entries = [entry(definitionKey('api'), { format: 2 }), entry(definitionKey('web'), { format: 1 })];
+  const { definitions, problems, unread } = project([], [], entries, new Map());
+  assert.deepEqual([[...definitions.keys()], [...unread.services]], [['web'], ['api']]);
+  assert.match(JSON.stringify(problems), /definitions\/api.*upgrade zonewright/);
 });
 
 test('fields of a newer release survive when a document is changed', async () => {
