@@ -5,7 +5,7 @@ import { discoveryStep } from '../../domain/zone/machine-steps.ts';
 import type { Operation } from '../frame/operation.ts';
 import { partsOfSteps } from '../manifest/parts.ts';
 import { recordedOf } from '../manifest/services.ts';
-import { catchUp } from './catch-up.ts';
+import { catchUp } from '../manifest/catch-up.ts';
 
 export interface RestoredDiscovery {
   /** Lets everybody in but routers, and says how services are reached. */

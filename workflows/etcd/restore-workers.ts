@@ -10,7 +10,7 @@ import { admissionStep } from '../../domain/zone/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import type { Operation } from '../frame/operation.ts';
 import { partsOfSteps } from '../manifest/parts.ts';
-import { catchUp } from './catch-up.ts';
+import { catchUp } from '../manifest/catch-up.ts';
 
 interface Place {
   readonly zone: string;
