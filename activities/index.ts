@@ -6,6 +6,7 @@ import type { catchUpActs } from './acts/catch-up.ts';
 import { cutOffActs } from './acts/cut-off.ts';
 import { createActs } from './acts/index.ts';
 import { revivalActs } from './acts/revival.ts';
+import { scheduleActs } from './acts/schedules.ts';
 import type { createZoneActs } from './acts/zone.ts';
 import { createLooks } from './looks/index.ts';
 import type { ActivitySettings } from './settings.ts';
@@ -110,6 +111,7 @@ export const createTemporalActivities = (clients: Clients, temporal: Client, set
     {
       ...cutOffActs(clients, { vpc: vpcEffect(clients), role: roleEffect(clients) }, temporal, settings),
       ...revivalActs(clients, temporal, settings),
+      ...scheduleActs(clients, temporal, settings),
     },
     permitsOf(fenceReader(clients.s3, settings.bucket)),
   );
@@ -127,4 +129,5 @@ export type Acts = ReturnType<typeof createActs> &
   ReturnType<typeof createZoneActs> &
   ReturnType<typeof catchUpActs> &
   ReturnType<typeof cutOffActs> &
-  ReturnType<typeof revivalActs>;
+  ReturnType<typeof revivalActs> &
+  ReturnType<typeof scheduleActs>;

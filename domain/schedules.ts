@@ -44,6 +44,35 @@ export const keptScheduleSchema = z.object({
 });
 export type KeptSchedule = z.output<typeof keptScheduleSchema>;
 
+/** The fields of Temporal's description of a schedule that the zone store keeps. */
+interface DescribedSchedule {
+  readonly scheduleId: string;
+  readonly memo?: Readonly<Record<string, unknown>> | undefined;
+  readonly spec: { readonly intervals?: readonly { readonly every: number }[] | undefined };
+  readonly action: {
+    readonly workflowType: string;
+    readonly args?: readonly unknown[] | undefined;
+    readonly staticSummary?: string | undefined;
+  };
+  readonly state: { readonly paused: boolean; readonly note?: string | undefined };
+}
+
+/** The zone store's copy of one of our schedules. */
+export function storedSchedule({ scheduleId, memo, spec, action, state }: DescribedSchedule): KeptSchedule {
+  const { zone, everyMs } = (memo as { zonewright: Pick<KeptSchedule, 'zone' | 'everyMs'> }).zonewright;
+  return {
+    format: 1,
+    id: scheduleId,
+    type: action.workflowType,
+    zone,
+    everyMs: spec.intervals?.[0]?.every ?? everyMs,
+    summary: action.staticSummary ?? '',
+    paused: state.paused,
+    note: state.note ?? '',
+    input: (action.args?.[0] ?? {}) as KeptSchedule['input'],
+  };
+}
+
 export const SCHEDULES_FOLDER = 'schedules/';
 export const scheduleKey = (id: string): string => `${SCHEDULES_FOLDER}${id}.json`;
 

@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import { WorkflowNotFoundError, type Client, type WorkflowHandle } from '@temporalio/client';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { isHolder, keeperId, type AdmissionRequest } from '../../domain/keeper/leases.ts';
 import {
@@ -76,12 +76,29 @@ async function standingOf(
   const handle = temporal.workflow.getHandle(keeperId(zone));
   try {
     // One that was terminated would still answer.
-    if ((await handle.describe()).status.name !== 'RUNNING') return undefined;
+    const { status, runId, raw } = await handle.describe();
+    if (status.name !== 'RUNNING') return undefined;
+    const isFailing = (raw.pendingWorkflowTask?.attempt ?? 0) > 1;
+    if (isFailing && (await endIfOfFirstRelease(temporal.workflow.getHandle(keeperId(zone), runId))))
+      return undefined;
     return await handle.query<Standing, [string]>(KEEPER_MESSAGES.standing, operation);
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return undefined;
     throw error;
   }
+}
+
+/**
+ * Today's code cannot replay a keeper that 0.1.0 started, so that keeper would admit no operation, not even a scheduled backup.
+ * Only 0.1.0 ran the keeper's activities on the queue `aws`. Terminating a keeper loses nothing: the lock is in the zone store.
+ */
+async function endIfOfFirstRelease(keeper: WorkflowHandle): Promise<boolean> {
+  const { events } = await keeper.fetchHistory();
+  const isOld = events?.some(
+    (event) => event.activityTaskScheduledEventAttributes?.taskQueue?.name === QUEUES.aws,
+  );
+  if (isOld) await keeper.terminate('started by zonewright 0.1.0; a new keeper takes over');
+  return isOld === true;
 }
 
 /** The keeper tells only those at the front of the line; the others hear of a new holder here. */

@@ -93,6 +93,17 @@ export const manifestActs = (
         change(input, (manifest) => ({ ...manifest, spec, imageId, updatedAt: input.at })),
     ),
 
+    'manifest.migrate': asActivity(
+      'write the manifest',
+      ({ imageId, temporal, ...input }: ManifestChange & Pick<ZoneFacts, 'imageId' | 'temporal'>) =>
+        change(input, (manifest) => ({
+          ...manifest,
+          ...(manifest.facts && { facts: { ...manifest.facts, temporal } }),
+          imageId,
+          updatedAt: input.at,
+        })),
+    ),
+
     'manifest.note': asActivity('write the manifest', (input: ManifestNote) =>
       change(input, (manifest) => {
         const grown = withNeeds(manifest, input.needs ?? {});

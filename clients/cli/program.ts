@@ -12,6 +12,7 @@ import { addHelpCommand } from './help.ts';
 import { addImageCommands } from './image.ts';
 import { addInitCommand } from './init.ts';
 import { addMetricsCommands } from './metrics.ts';
+import { addMigrateCommand } from './migrate.ts';
 import { addNodeCommands } from './node.ts';
 import { addNotifyCommands } from './notify.ts';
 import { addOpCommands } from './op.ts';
@@ -43,6 +44,7 @@ const NOUNS = [
   addScheduleCommands,
   addServerCommands,
   addWorkersCommands,
+  addMigrateCommand,
   addMetricsCommands,
   addNotifyCommands,
   addAwsCommands,

@@ -1,8 +1,8 @@
 import { ScheduleOverlapPolicy, type Client } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import type { KeptSchedule } from '../../domain/schedules.ts';
+import { storedSchedule, type KeptSchedule } from '../../domain/schedules.ts';
 import { actor } from '../operations/actor.ts';
-import { keptOf, mustDescribe } from './read-schedules.ts';
+import { mustDescribe } from './read-schedules.ts';
 
 /**
  * @returns what the zone store is to keep of it
@@ -26,7 +26,7 @@ export async function setPaused(
   const note = `${paused ? 'paused' : 'resumed'} by ${actor()}${reason === '' ? '' : `: ${reason}`}`;
   const handle = client.schedule.getHandle(id);
   await (paused ? handle.pause(note) : handle.unpause(note));
-  return { ...keptOf(found), paused, note };
+  return { ...storedSchedule(found), paused, note };
 }
 
 const STARTED_MS = 10_000;

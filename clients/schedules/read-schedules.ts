@@ -1,6 +1,11 @@
 import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import type { KeptSchedule, ScheduleDetails, ScheduleSummary } from '../../domain/schedules.ts';
+import {
+  storedSchedule,
+  type KeptSchedule,
+  type ScheduleDetails,
+  type ScheduleSummary,
+} from '../../domain/schedules.ts';
 
 /** By which schedules are known to be ours. */
 interface ScheduleMemo {
@@ -44,23 +49,16 @@ export async function mustDescribe(client: Client, id: string): Promise<Schedule
   });
 }
 
-function summaryOf({
-  scheduleId: id,
-  memo,
-  spec,
-  action,
-  state,
-  info,
-}: ScheduleDescription): ScheduleSummary {
-  const ours = (memo as unknown as ScheduleMemo).zonewright;
-  const [interval] = spec.intervals ?? [];
+function summaryOf(described: ScheduleDescription): ScheduleSummary {
+  const { id, type, zone, everyMs, paused, note } = storedSchedule(described);
+  const { state, info } = described;
   return {
     id,
-    type: action.workflowType,
-    zone: ours.zone,
-    everyMs: interval?.every ?? ours.everyMs,
-    paused: state.paused,
-    note: state.note ?? '',
+    type,
+    zone,
+    everyMs,
+    paused,
+    note,
     next: state.paused ? null : (info.nextActionTimes[0]?.toISOString() ?? null),
     recent: info.recentActions
       .map(({ takenAt, action: { workflow } }) => ({
@@ -70,14 +68,6 @@ function summaryOf({
       .toReversed(),
   };
 }
-
-/** What the zone store keeps of a schedule, from what Temporal has. */
-export const keptOf = (found: ScheduleDescription): KeptSchedule => {
-  const { id, type, zone, everyMs, paused, note } = summaryOf(found);
-  const [input = {}] = found.action.args ?? [];
-  const summary = found.action.staticSummary ?? '';
-  return { format: 1, id, type, zone, everyMs, summary, paused, note, input: input as KeptSchedule['input'] };
-};
 
 export async function showSchedule(client: Client, id: string): Promise<ScheduleDetails> {
   const found = await mustDescribe(client, id);

@@ -85,6 +85,25 @@ export const zoneOperations = {
       remove: z.boolean().default(false),
     }),
   },
+  MigrateZone: {
+    summary: 'Bring a zone of an earlier release forward: certificate authorities, schedules, new borders',
+    conflicts: 'zone',
+    again: 'refused',
+    startedBy: ['person'],
+    approval: true,
+    onFailure: 'roll-back',
+    input: onZone.extend({
+      /** The image of the borders, and of every machine that joins later. */
+      imageId: zoneFactsSchema.shape.imageId,
+      /** How new borders reach Temporal. */
+      temporal: zoneFactsSchema.shape.temporal,
+      /** Ids of the schedules to rewrite. */
+      schedules: z.array(z.string().min(1)).max(100).default([]),
+      /** Replace the borders without registering them in service discovery, which runs on the directors. */
+      directorsDown: z.boolean().default(false),
+      drainDeadlineMs,
+    }),
+  },
   CheckDrift: {
     summary: 'Compare what is there of a zone with its manifest; change nothing',
     conflicts: 'zone',

@@ -16,6 +16,9 @@ export interface UpdateMove {
   readonly inSlot?: InSlotPlan['inSlot'];
 }
 
+/** A machine that takes the slot of another. */
+export type SlotMove = Omit<InSlotPlan, 'hash'>;
+
 type Role = 'director' | 'border';
 
 /**
@@ -36,6 +39,14 @@ export function coreMoves(next: ZoneManifest, role: Role, userDataOf: UserDataOf
   for (const machine of stale.filter((one) => isWhole(next, one))) course.replace(machine);
   for (const machine of there.slice(count).toReversed()) course.remove(machine);
   return { moves: course.moves, then: course.manifest };
+}
+
+/** Replaces the borders that are not as the manifest says, and adds or removes none. Half-replaced ones come first. */
+export function borderReplacements(next: ZoneManifest, userDataOf: UserDataOf): SlotMove[] {
+  const course = new Moves(next, 'border', userDataOf);
+  const broken = course.machines.filter((machine) => !isWhole(next, machine));
+  const outdated = course.machines.filter((machine) => isWhole(next, machine) && !isAsPlaced(next, machine));
+  return [...broken, ...outdated].map((machine) => course.replaceInSlot(machine));
 }
 
 /** False for a slot whose last replacement or join was ended half way. */
@@ -80,16 +91,20 @@ class Moves {
 
   replace(machine: string): void {
     const parts = partsOf(this.manifest, ofMachine(machine));
-    if (hasSlot(parts)) {
-      const { hash: _, ...move } = planInSlot(this.manifest, parts, this.#request(machine), this.#userDataOf);
-      this.moves.push(move);
-      return this.#has(move.join);
-    }
+    if (hasSlot(parts)) return void this.replaceInSlot(machine);
     const hasRoom =
       this.machines.length < directorSlots(this.manifest.spec) && isWhole(this.manifest, machine);
     if (hasRoom) this.join();
     this.remove(machine);
     if (!hasRoom) this.join();
+  }
+
+  replaceInSlot(machine: string): SlotMove {
+    const parts = partsOf(this.manifest, ofMachine(machine));
+    const { hash: _, ...move } = planInSlot(this.manifest, parts, this.#request(machine), this.#userDataOf);
+    this.moves.push(move);
+    this.#has(move.join);
+    return move;
   }
 
   #request(machine: string) {

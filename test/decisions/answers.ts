@@ -109,6 +109,7 @@ export const answers: Answers = {
     const found = { manifest: manifestOf(world), holding: unheld(zone), listed, watch: undefined };
     return planAdoption({ ...found, schedules: [] }, remove);
   },
+  'schedule.migrate': () => undefined,
   'zone.revive': () => ({ watched: false, schedules: [] }),
   'zone.wiped': ({ zone, environment }, world) => {
     const left = world.left({ zone, environment }).map(({ id }) => id);

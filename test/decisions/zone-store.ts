@@ -62,6 +62,12 @@ export const zoneStore: Pick<Answers, OfManifest> = {
   },
   'manifest.specify': ({ spec, imageId, operation }, world) =>
     change(world, operation, (manifest) => ({ ...manifest, spec, imageId })),
+  'manifest.migrate': ({ imageId, temporal, operation }, world) =>
+    change(world, operation, (manifest) => ({
+      ...manifest,
+      imageId,
+      facts: manifest.facts && { ...manifest.facts, temporal },
+    })),
   'manifest.note': ({ made, needs = {}, state, operation, at }, world) =>
     change(world, operation, (manifest) => {
       const noted = made.reduce((all, entry) => withMade(all, entry, at), withNeeds(manifest, needs));

@@ -44,6 +44,7 @@ export async function recordProduct(): Promise<void> {
         await good('zone', 'update', largerFile(), '--yes');
         await good('zone', 'drift', zone);
         await good('zone', 'adopt', zone, '--yes');
+        await good('migrate', zone, '--image', renamedRecipe(), '--yes');
         await good('etcd', 'prove', zone);
         await good('op', 'clean-up');
         await good('etcd', 'restore', zone, 'latest', '--yes');
@@ -71,6 +72,13 @@ function largerFile(): string {
   const file = join(mkdtempSync(join(tmpdir(), 'zonewright-scenes-')), 'zone.yaml');
   writeFileSync(file, text);
   return file;
+}
+
+/** A recipe that bakes another image with the same content. */
+function renamedRecipe(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'zonewright-scenes-'));
+  writeFileSync(join(folder, 'recipe.yaml'), 'name: renamed\nextends: builtin:zone\n');
+  return folder;
 }
 
 /** It asks for its approval, and is given up while its machine boots: a question, an abort and its undo in one. */

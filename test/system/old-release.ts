@@ -19,16 +19,20 @@ import { type ContextFile, sandboxContextFile } from '../../domain/context.ts';
 import { adminArn } from '../../sandbox/aws/identity.ts';
 import { SOURCE_OWNER } from '../../sandbox/aws/images.ts';
 import { launch, waitUntilReady } from '../../sandbox/launch.ts';
+import { run } from '../../sandbox/network/commands.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
+import { internetName } from '../../sandbox/network/names.ts';
 import { zoneProxy } from '../../sandbox/own-processes.ts';
 import { endProcesses } from '../../sandbox/processes.ts';
 import type { Service } from '../../sandbox/services.ts';
 import { logFolder, readState, type SandboxState, statePath, writePrivate } from '../../sandbox/state.ts';
+import { makeZoneProxyIdentity, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
 import '../aws-environment.ts';
 import type { CliResult } from '../cli/cli.ts';
 import { obtainCheckout, type Release, toolVariables } from './old-checkout.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
+const PROXY_PORT = 7234;
 const STOP_GRACE_MS = 15_000;
 /** The waits that every release's sandbox gives its workers. */
 const PACE = {
@@ -141,6 +145,29 @@ export class OldRelease {
       this.#has(zoneProxy.name) && this.#start(zoneProxy),
     ]);
     await this.#start(worker('new-workflows', this.newCli, 'workflows'));
+  }
+
+  /**
+   * Gives a sandbox of 0.1.0 a zone proxy on a second port of Temporal's address, as a user would before `migrate`. Old borders
+   * keep reaching Temporal on the first.
+   */
+  async addZoneProxy(): Promise<void> {
+    const { addresses } = this.state;
+    const listen = `${addresses.computer}:${PROXY_PORT}`;
+    const forward = `ip daddr ${TEMPORAL_SERVICE_ADDRESS} tcp dport ${PROXY_PORT} dnat to ${listen}`;
+    const table = `table ip zone-proxy { chain in { type nat hook prerouting priority dstnat - 1; ${forward}; }; }`;
+    await run('ip', ['netns', 'exec', internetName(addresses.index), 'nft', table]);
+    makeZoneProxyIdentity(this.home, TEMPORAL_SERVICE_ADDRESS);
+    const files = zoneProxyFiles(this.home);
+    const proxy = {
+      address: `${TEMPORAL_SERVICE_ADDRESS}:${PROXY_PORT}`,
+      listen,
+      ...files,
+      caFile: files.certFile,
+    };
+    writePrivate(sandboxContextFile(this.home), { ...firstReleaseContext(this.state), zoneProxy: proxy });
+    writePrivate(statePath(this.home), { ...this.state, zoneProxy: listen });
+    await this.#start(zoneProxy);
   }
 
   /** Step 4 of docs/upgrading.md. */

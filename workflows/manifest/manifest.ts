@@ -1,6 +1,7 @@
 import { patched } from '@temporalio/workflow';
 import type { InputOf } from '../../domain/operations.ts';
 import { dependenciesOf, type PlannedStep } from '../../domain/plan.ts';
+import type { ZoneFacts } from '../../domain/zone/facts.ts';
 import { manifestKey, type ManifestEntry, type ZoneState } from '../../domain/zone/manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec.ts';
 import type { FailedEnd, Operation } from '../frame/operation.ts';
@@ -19,6 +20,8 @@ export interface ZoneParts extends Ledger {
   hold(): Promise<void>;
   /** Says what the zone is to be from now on. */
   specify(spec: ZoneSpec, imageId: string): Promise<void>;
+  /** Records the image of later machines, and how later borders reach Temporal. */
+  migrate(imageId: string, temporal: ZoneFacts['temporal']): Promise<void>;
   /** Forgets parts that are gone. */
   forget(steps: readonly string[]): Promise<void>;
 }
@@ -89,6 +92,8 @@ export function zoneParts(
     },
     specify: (spec, imageId) =>
       operation.act('manifest.specify', { ...change(), spec, imageId }, 'writing what the zone is to be'),
+    migrate: (imageId, temporal) =>
+      operation.act('manifest.migrate', { ...change(), imageId, temporal }, 'recording the new image'),
     forget: async (gone) => {
       await flush();
       await forget(gone);

@@ -24,7 +24,7 @@ export interface Border {
 /** The gate of a border: its own router has loaded what there is to route. */
 export async function routerAnswers(
   operation: Operation,
-  { zone, machine }: Border,
+  { zone, machine }: Pick<Border, 'zone' | 'machine'>,
   instanceId: string,
 ): Promise<void> {
   const what = `the router of ${machine} to answer`;

@@ -8,6 +8,7 @@ import { applyPlan } from '../frame/steps.ts';
 import { zoneParts, type ZoneParts } from '../manifest/manifest.ts';
 import { purgeEvidence } from '../manifest/parts.ts';
 import { leadAway, leadTo, routerAnswers } from './border.ts';
+import { deferRegistration, deregisterFormer } from './border-registration.ts';
 import { directorAnswers } from './director-joins.ts';
 import { refuseUnlessSpared } from './director-leaves.ts';
 import { joinMachine } from './node-join.ts';
@@ -36,7 +37,7 @@ const isInDiscovery = ({ kind }: Pick<ManifestEntry, 'kind'>): boolean => kind =
  */
 export async function replaceInSlot(
   operation: Operation,
-  input: RemoveInput,
+  input: RemoveInput & { readonly directorsDown?: boolean },
   { join, remove, inSlot }: Omit<ReplacePlan, 'hash'>,
   found: FoundMachine,
 ) {
@@ -79,10 +80,17 @@ export async function replaceInSlot(
   if (role === 'director') await directorAnswers(operation, join, inSlot?.directors);
   else {
     await operation.pastReturn(hasAnother, async () => {
-      await takeAway(operation, manifest, remove, going.filter(isInDiscovery));
-      await make(join.steps, made);
-      operation.keep(hasAnother);
-      await routerAnswers(operation, place, joined.instanceId);
+      const registered = going.filter(isInDiscovery);
+      if (input.directorsDown) {
+        const [step] = join.steps.filter(isInDiscovery);
+        if (step) await deferRegistration(operation, manifest, { step, made, replaced: registered[0] });
+      } else {
+        for (const entry of registered) await deregisterFormer(operation, zone, entry);
+        await takeAway(operation, manifest, remove, registered);
+        await make(join.steps, made);
+        operation.keep(hasAnother);
+        await routerAnswers(operation, place, joined.instanceId);
+      }
       await leadTo(operation, manifest, place);
     });
   }

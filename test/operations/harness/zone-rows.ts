@@ -5,6 +5,8 @@ import { readGroundIn } from '../../../clients/services/ground.ts';
 import { recordSetsOf } from '../../../clients/zones/environment.ts';
 import { lookAtFoundZone } from '../../../clients/zones/look.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
+import { temporalFromMachines } from '../../../connections/contexts.ts';
+import { planMigration } from '../../../domain/zone/migrate.ts';
 import { planJoin, type JoiningRole } from '../../../domain/zone/join.ts';
 import { ofMachine } from '../../../domain/zone/machine-names.ts';
 import { planLabels } from '../../../domain/zone/label.ts';
@@ -166,6 +168,22 @@ const adopt: ZoneStep = {
   },
 };
 
+/** The zone is current, so this replaces no border: the harness has taken over the worker on it. */
+const migrate: ZoneStep = {
+  type: 'MigrateZone',
+  prepare: async (lab, zone, run) => {
+    const manifest = await manifestOf(lab, zone);
+    const temporal = temporalFromMachines(lab.context);
+    const request = { imageId: manifest.imageId, temporal, schedules: [], directorsDown: false };
+    const { hash } = planMigration(manifest, request, nodeUserData);
+    return startOn(manifest, run, 'migrate', {
+      ...request,
+      bucket: lab.context.store.bucket,
+      approvedPlan: hash,
+    });
+  },
+};
+
 const checkDrift: ZoneStep = {
   type: 'CheckDrift',
   prepare: async (lab, zone, run) =>
@@ -194,8 +212,8 @@ export const ZONE_ROWS: readonly ZoneRow[] = [
     isOneAct: true,
   },
   {
-    name: 'a zone is compared and adopted of which all is there',
-    steps: [checkDrift, adopt],
+    name: 'a complete zone is compared, adopted and migrated',
+    steps: [checkDrift, adopt, migrate],
     isOneAct: true,
   },
   { name: 'what is left of a lost zone is wiped', steps: [wipe], isOneAct: true },

@@ -1,0 +1,191 @@
+import { resolve } from 'node:path';
+import { withAws, type AwsClients } from '../../connections/aws.ts';
+import { temporalFromMachines } from '../../connections/contexts.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
+import { RELEASE } from '../../domain/release.ts';
+import { ruleChanges } from '../../domain/zone/amend.ts';
+import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import { planMigration, type MigratePlan, type MigrateRequest } from '../../domain/zone/migrate.ts';
+import { imageRelease } from '../../domain/zone/releases.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { sendRecipeForHosts } from '../images/request-bake.ts';
+import { recipeFolderOf } from '../recipes/read-recipe.ts';
+import { mustBeTrusted } from '../temporal-identity.ts';
+import { table } from '../terminal/output.ts';
+import { activeZone } from '../zones/find-zone.ts';
+import {
+  hasOldKeeper,
+  oldOperations,
+  oldSchedules,
+  type OldOperation,
+} from '../zones/left-by-old-release.ts';
+import { machinesOf, machineStates } from '../zones/machines.ts';
+import { imageOf, UNBAKED } from '../zones/prepare.ts';
+import { imageTags } from '../zones/releases.ts';
+import { bakeRequest } from './bake-ami.ts';
+import { mustBeOffered } from './node-join.ts';
+import { operationRequest, type OperationRequest } from './request.ts';
+import type { Sources } from './sources.ts';
+import { takenOverText } from './update-plan.ts';
+
+export interface MigrateOptions {
+  readonly image?: string;
+  readonly directorsDown?: true;
+}
+
+/** Shown with the plan, and not part of its hash. */
+interface Findings {
+  readonly oldKeeper: boolean;
+  readonly oldOperations: readonly OldOperation[];
+}
+
+/** @throws {ClientError} if there is no such zone, or it is not clear which image its borders should get */
+export async function prepareMigrateZone(
+  sources: Sources,
+  name: string,
+  options: MigrateOptions,
+): Promise<OperationRequest<'MigrateZone'>> {
+  const { context } = sources;
+  const manifest = await activeZone(name, context);
+  const { zone } = manifest;
+  const client = await sources.temporal();
+  const findings = {
+    oldKeeper: await hasOldKeeper(client, zone),
+    oldOperations: await oldOperations(client, zone),
+  };
+  await mustBeTrusted(context);
+  return withAws(context, async (aws) => {
+    const image = await chooseImage(sources, aws, manifest, options.image);
+    const wanted = {
+      temporal: temporalFromMachines(context),
+      schedules: await oldSchedules(client, aws, { bucket: context.store.bucket, zone }),
+      directorsDown: options.directorsDown ?? (await areDirectorsDown(aws, manifest)),
+    };
+    const provide = () => sendRecipeForHosts(context, manifest.spec, image?.bake);
+    const request = (imageId: string) =>
+      requestOf(sources, manifest, { ...wanted, imageId }, findings, provide);
+    const imageId = image === undefined ? manifest.imageId : (image.imageId ?? UNBAKED);
+    const { borders } = planMigration(manifest, { ...wanted, imageId }, nodeUserData);
+    const joins = borders.map(({ join }) => join);
+    if (joins.length > 0) await mustBeOffered(aws, { ...manifest, imageId }, joins, image);
+    const asked = request(imageId);
+    if (image?.bake === undefined || image.imageId !== undefined) return asked;
+    const bake = bakeRequest(sources, image.bake);
+    const plan = asked.plan.replaceAll(UNBAKED, `to be baked first (${bake.id})`);
+    return { ...asked, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
+  });
+}
+
+/** @returns `undefined` if the zone keeps its image */
+async function chooseImage(
+  { context, tool, progress }: Sources,
+  aws: AwsClients,
+  { zone, spec, imageId }: ZoneManifest,
+  given: string | undefined,
+): Promise<Awaited<ReturnType<typeof imageOf>> | undefined> {
+  const tags = (await imageTags(aws, [imageId])).get(imageId) ?? {};
+  if (given === undefined && imageRelease(tags) === RELEASE) return undefined;
+  // The built-in recipe in place of a custom one would silently drop what that one adds.
+  if (given === undefined && spec.image.recipe !== BUILTIN_RECIPE)
+    throw new ClientError(
+      EXIT.usage,
+      `Cannot choose a new image for zone "${zone}": it does not use ${BUILTIN_RECIPE}`,
+      {
+        expectation: `--image with the folder of its recipe, an AMI that this release baked, or ${BUILTIN_RECIPE}`,
+      },
+    );
+  const image = given ?? BUILTIN_RECIPE;
+  const read = /^ami-[0-9a-f]+$/.test(image)
+    ? { spec: { ...spec, image: { id: image } } }
+    : { spec: { ...spec, image: { recipe: image } }, recipeFolder: resolve(recipeFolderOf(image)) };
+  return imageOf(context, aws, read, '--image', { resolveTool: tool, onProgress: progress });
+}
+
+/** True if too few directors run for etcd to have a quorum. */
+async function areDirectorsDown(aws: AwsClients, manifest: ZoneManifest): Promise<boolean> {
+  const directors = machinesOf(manifest).filter(({ role }) => role === 'director');
+  const running = (await machineStates(aws, directors)).filter(({ state }) => state === 'running');
+  return running.length <= directors.length / 2;
+}
+
+function requestOf(
+  { context }: Sources,
+  manifest: ZoneManifest,
+  wanted: MigrateRequest,
+  findings: Findings,
+  provide: () => Promise<void>,
+): OperationRequest<'MigrateZone'> {
+  const { zone, environment, domain } = manifest;
+  const plan = planMigration(manifest, wanted, nodeUserData);
+  const changes = changeLines(manifest, wanted, plan, findings);
+  const summary =
+    changes.length === 0
+      ? [`${domain} needs no migration`]
+      : [`${domain}, plan ${plan.hash.slice(0, 12)}`, ...changes];
+  const schedules = [...wanted.schedules];
+  return operationRequest({
+    type: 'MigrateZone',
+    id: `migrate-${zone}`,
+    question: `Migrate ${domain}?`,
+    plan: [...summary, ...operationLines(findings.oldOperations)].join('\n'),
+    document: { ...wanted, ...plan, ...findings },
+    hash: plan.hash,
+    input: { environment, zone, bucket: context.store.bucket, ...wanted, schedules },
+    provide,
+    ...(changes.length === 0 ? { already: { zone, authorities: [], schedules: [], borders: [] } } : {}),
+    done: ({ borders }) =>
+      [
+        `${domain} is migrated; borders replaced: ${borders.join(', ') || 'none'}`,
+        ...(wanted.directorsDown && borders.length > 0 ? [afterDirectorsReturn(zone)] : []),
+      ].join('\n'),
+  });
+}
+
+const afterDirectorsReturn = (zone: string): string =>
+  `Restore etcd or start the directors, then run "zonewright migrate ${zone}" again to finish registering the new borders.`;
+
+function changeLines(
+  { zone, imageId, facts }: ZoneManifest,
+  wanted: MigrateRequest,
+  { authorities, rules, borders, register }: MigratePlan,
+  { oldKeeper }: Findings,
+): string[] {
+  const lines: string[] = [];
+  if (oldKeeper) lines.push("replace the zone's lock manager (ZoneKeeper), which 0.1.0 started");
+  if (authorities.length > 0)
+    lines.push(`create certificate authorities: ${authorities.map(({ step }) => step).join(', ')}`);
+  for (const id of wanted.schedules)
+    lines.push(`rewrite schedule ${id}; the zone's retention rules then keep at least what it kept`);
+  if (facts?.temporal.address !== wanted.temporal.address)
+    lines.push(
+      `new borders reach Temporal at ${wanted.temporal.address} instead of ${facts?.temporal.address}`,
+    );
+  for (const group of rules)
+    lines.push(`security group of ${group.owner.role}s:`, ...ruleChanges(group).map((line) => `  ${line}`));
+  if (imageId !== wanted.imageId)
+    lines.push(
+      `the zone's image becomes ${wanted.imageId}, instead of ${imageId}`,
+      '  directors and workers keep running; the next "zonewright zone update" replaces them',
+    );
+  for (const { step } of register) lines.push(`register ${step.split('/')[1]} in service discovery`);
+  for (const { remove, inSlot } of borders)
+    lines.push(
+      `replace ${remove.machine} (cannot be undone): the new machine starts ${takenOverText(remove, inSlot)}`,
+    );
+  if (wanted.directorsDown && borders.length > 0)
+    lines.push(`The directors are down, so new borders route no requests yet. ${afterDirectorsReturn(zone)}`);
+  return lines;
+}
+
+function operationLines(operations: readonly OldOperation[]): string[] {
+  if (operations.length === 0) return [];
+  return [
+    '0.1.0 left these operations open. They cannot continue, and the migration takes the zone from them.',
+    'End each with "temporal workflow terminate --workflow-id ID" or in the Temporal UI.',
+    table(
+      ['operation', 'type', 'then'],
+      operations.map(({ id, type, remedy }) => [id, type, remedy]),
+    ),
+  ];
+}

@@ -1,0 +1,87 @@
+/** The plan that brings a zone of an earlier release forward. Directors and workers are not replaced. */
+import { canonicalJson, sha256Hex } from '../hash.ts';
+import { ZonewrightError } from '../errors.ts';
+import type { PlannedStep } from '../plan.ts';
+import { authoritySteps } from './access-steps.ts';
+import { amendmentsOf, type Amendment } from './amend.ts';
+import type { ZoneFacts } from './facts.ts';
+import { layOut } from './layout.ts';
+import type { UserDataOf } from './machine-steps.ts';
+import { mustBeActive, refsOf, type ManifestEntry, type ZoneManifest } from './manifest.ts';
+import { securityGroupSteps } from './security-groups.ts';
+import { tagged } from './tagged-steps.ts';
+import { borderReplacements, type SlotMove } from './update-core.ts';
+
+export interface MigrateRequest {
+  /** The image of the borders, and of every machine that joins later. */
+  readonly imageId: string;
+  /** How new borders reach Temporal. */
+  readonly temporal: ZoneFacts['temporal'];
+  /** Ids of the schedules to rewrite. */
+  readonly schedules: readonly string[];
+  /** New borders are not registered in service discovery, which runs on the directors. */
+  readonly directorsDown: boolean;
+}
+
+/** Plain JSON. */
+export interface MigratePlan {
+  readonly zone: string;
+  readonly domain: string;
+  /** Certificate authorities that the zone lacks. */
+  readonly authorities: readonly PlannedStep[];
+  /** Security groups whose rules differ from those of this release. */
+  readonly rules: readonly Amendment[];
+  readonly borders: readonly SlotMove[];
+  /** Borders that were replaced while the directors were down, and stay. */
+  readonly register: readonly ManifestEntry[];
+  readonly hash: string;
+}
+
+/**
+ * Plans from what the manifest lists, so that a migration that was interrupted is finished by the next one.
+ *
+ * @throws {ZonewrightError} `Conflict` if the zone is not active
+ */
+export function planMigration(
+  manifest: ZoneManifest,
+  { imageId, temporal, schedules, directorsDown }: MigrateRequest,
+  userDataOf: UserDataOf,
+): MigratePlan {
+  mustBeActive(manifest);
+  const { zone, domain, spec, made } = manifest;
+  if (manifest.facts === undefined)
+    throw new ZonewrightError('Conflict', `Cannot migrate zone "${zone}": its manifest has no "facts"`);
+  const facts = { ...manifest.facts, temporal };
+  const layout = layOut(spec, facts);
+  const existing = refsOf(made);
+  const authorities = tagged(layout, authoritySteps(layout)).filter(({ step }) => !existing.has(step));
+  const rules = amendmentsOf(
+    made,
+    securityGroupSteps(layout).filter(({ kind }) => kind === 'security-group-rules'),
+  );
+  const planned = authorities.map((step) => placeholder(manifest, step));
+  const borders = borderReplacements(
+    { ...manifest, facts, imageId, made: [...made, ...planned] },
+    userDataOf,
+  );
+  const replaced = borders.flatMap(({ remove }) => remove.parts.map(({ step }) => step));
+  const register = directorsDown
+    ? []
+    : made.filter((entry) => awaitsRegistration(entry) && !replaced.includes(entry.step));
+  const moves = borders.map(({ join, remove }) => [join.hash, remove.hash]);
+  const migrate = { authorities, rules, moves, register, imageId, temporal, schedules, directorsDown };
+  return { zone, domain, authorities, rules, borders, register, hash: sha256Hex(canonicalJson({ migrate })) };
+}
+
+/** The entry names the new machine, and under `former` the replaced ones that discovery may still list. */
+const awaitsRegistration = ({ kind, former }: ManifestEntry): boolean =>
+  kind === 'discovery-member' && former !== undefined;
+
+/** A join waits for the certificate authorities and uses none of their outputs. */
+const placeholder = ({ environment }: ZoneManifest, { step, kind, name }: PlannedStep): ManifestEntry => ({
+  step,
+  kind,
+  owner: { environment, operation: '', step, incarnation: 1, name },
+  plan: {},
+  ref: { id: 'to come' },
+});

@@ -1,0 +1,225 @@
+/**
+ * A zone of 0.1.0 with an open roll and a backup schedule, whose control plane is upgraded as docs/upgrading.md says and which
+ * is then migrated. 0.1.0 had no watches. Each test builds on those before it.
+ */
+import assert from 'node:assert/strict';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, suite, test, type TestContext } from 'node:test';
+import type { OldOperation } from '../../clients/zones/left-by-old-release.ts';
+import { loadContext } from '../../connections/contexts.ts';
+import { connectTemporal } from '../../connections/temporal.ts';
+import { type LoadReport, startLoad } from '../../sandbox/load/load.ts';
+import type { MigrateZoneResult } from '../../workflows/node/migrate-zone.ts';
+import { assertRequests } from '../request-loss.ts';
+import { isReady, kubectl, type Machine, machinesOf, nodes, powerCut } from './machines.ts';
+import { openRelease } from './old-release.ts';
+import { inventory, until } from './person.ts';
+
+const ZONE = 'zone03';
+const ROLL = `roll-${ZONE}-web`;
+const SCHEDULE = `backup-${ZONE}`;
+const REQUESTS_PER_SECOND = 50;
+const OUTLIVES_ZONE = /^(delegation-set|image|kms-key|s3-prefix|snapshot) /;
+
+interface BackupDone {
+  readonly result: { readonly backup: string; readonly verdict: string };
+}
+
+const release = await openRelease('0.1.0');
+const { oldCli, newCli } = release;
+// The helpers that enter machines find the sandbox by this variable.
+process.env['ZONEWRIGHT_SANDBOX_HOME'] = release.home;
+
+/** The example services of 0.1.0, answering with another version. */
+function servicesFile(version: string, image = 'zonewright.dev/busybox:1'): string {
+  const path = join(release.home, `services-${version}.yml`);
+  const example = readFileSync(release.example('services.yml'), 'utf8');
+  writeFileSync(path, example.replace('web v1', `web ${version}`).replace('zonewright.dev/busybox:1', image));
+  return path;
+}
+
+const roll = (file: string): string[] => [
+  'service',
+  'roll',
+  ZONE,
+  'web',
+  '--file',
+  file,
+  '--soak',
+  '1s',
+  '--yes',
+];
+
+async function machine(name: string): Promise<Machine> {
+  const found = (await machinesOf(ZONE)).get(name);
+  assert.ok(found, `${name} is not running`);
+  return found;
+}
+
+const migrate = async (...flags: string[]): Promise<MigrateZoneResult> =>
+  (await newCli.json<{ result: MigrateZoneResult }>('migrate', ZONE, '--yes', ...flags)).result;
+
+const questionOf = async (cli: typeof oldCli, id: string): Promise<string | undefined> =>
+  (await cli.json<{ explanation: { question?: { id: string } } }>('op', 'explain', id)).explanation.question
+    ?.id;
+
+const configMaps = async (): Promise<string> =>
+  kubectl(await machine('border-0'), 'get', 'configmap', '-o', 'name');
+
+const versionsServed = ({ answers }: LoadReport): string[] =>
+  [...new Set(Object.keys(answers).map((answer) => answer.split(' ')[1] ?? ''))].toSorted();
+
+/** Runs `body` while the service is under load, and fails if a request does. */
+async function withoutLoss(t: TestContext, body: () => Promise<unknown>): Promise<LoadReport> {
+  const load = startLoad({
+    url: `http://${(await machine('border-0')).publicIp}/`,
+    host: `web.${ZONE}.${release.state.environmentDomain}`,
+    rate: REQUESTS_PER_SECOND,
+    keepAlive: true,
+  });
+  t.after(() => load.stop());
+  await body();
+  const report = await load.stop();
+  t.diagnostic(`${report.sent} requests, ${report.failed} failed`);
+  assertRequests(report, { minSent: REQUESTS_PER_SECOND });
+  return report;
+}
+
+async function assertWorkers(...names: string[]): Promise<void> {
+  const machines = await machinesOf(ZONE);
+  const expected = names.map((name) => `${machines.get(name)?.id}.worker.zone.local`);
+  const ready = (await nodes(await machine('border-0'))).filter(isReady).map(({ metadata }) => metadata.name);
+  assert.deepEqual(ready.toSorted(), expected.toSorted());
+}
+
+suite('a zone of 0.1.0 under the current control plane', () => {
+  let atStart: string[];
+  let oldBackup: string;
+  let backup: string;
+
+  before(async () => {
+    await release.up();
+    atStart = await inventory();
+    await oldCli.good('zone', 'create', release.example('zone.yaml'), '--yes');
+    await oldCli.good('service', 'apply', servicesFile('v1'), '--zone', ZONE, '--soak', '1s', '--yes');
+    await kubectl(await machine('border-0'), 'create', 'configmap', 'from-old-release');
+    oldBackup = (await oldCli.json<BackupDone>('etcd', 'backup', ZONE)).result.backup;
+    await oldCli.good('etcd', 'backup', ZONE, '--every', '1d', '--keep-weekly', '52');
+    const broken = servicesFile('v2', 'zonewright.dev/missing:1');
+    await oldCli.good(...roll(broken), '--give-up', '10s', '--on-failure', 'ask', '--detach');
+    await until('the roll to ask', 180, () => questionOf(oldCli, ROLL), 2_000);
+    await release.addZoneProxy();
+    await release.switchWorkers();
+  });
+  after(() => release.down());
+
+  test('before the migration, a restore is refused with the command that fixes it', async () => {
+    const { code, stderr } = await newCli.run('etcd', 'restore', ZONE, oldBackup, '--yes');
+    assert.equal(code, 3);
+    assert.match(stderr, /zonewright migrate zone03/);
+    await machine('director-0');
+  });
+
+  test('the plan names the old keeper, the missing CAs, the schedule, the border and the open roll', async () => {
+    const { stdout } = await newCli.good('migrate', ZONE, '--image', 'builtin:zone', '--plan');
+    for (const line of [/ZoneKeeper/, /pki\/ssh-hosts, pki\/ssh-people, pki\/services/, /replace border-0/])
+      assert.match(stdout, line);
+    type Planned = { schedules: string[]; oldOperations: OldOperation[] };
+    const plan = await newCli.json<Planned>('migrate', ZONE, '--image', 'builtin:zone', '--plan');
+    assert.deepEqual([plan.schedules, plan.oldOperations.map(({ id }) => id)], [[SCHEDULE], [ROLL]]);
+    const client = await connectTemporal(loadContext('sandbox'));
+    await client.workflow.getHandle(ROLL).terminate();
+    await client.connection.close();
+  });
+
+  test('the schedule backs up through the old border, also before the migration', async () => {
+    const { result } = await newCli.json<BackupDone>('schedule', 'trigger', SCHEDULE);
+    assert.match(result.verdict, /proven$/);
+  });
+
+  test('the migration replaces only the border, and leaves nothing for a second one', async (t) => {
+    const ids = async () => [...(await machinesOf(ZONE))].map(([name, { id }]) => `${name} ${id}`);
+    const former = await ids();
+    assert.deepEqual(await migrate('--image', 'builtin:zone'), {
+      zone: ZONE,
+      authorities: ['pki/ssh-hosts', 'pki/ssh-people', 'pki/services'],
+      schedules: [SCHEDULE],
+      borders: ['border-0'],
+    });
+    const replaced = (await ids()).filter((one) => !former.includes(one));
+    assert.deepEqual(replaced, [`border-0 ${(await machine('border-0')).id}`]);
+    assert.match((await newCli.good('migrate', ZONE)).stdout, /needs no migration/);
+    const report = await withoutLoss(t, () => newCli.good('etcd', 'backup', ZONE));
+    assert.deepEqual(versionsServed(report), ['v1']);
+  });
+
+  test("the schedule's retention has become the zone's", async () => {
+    type Listed = { retention: { rules: { weekly: number } } };
+    assert.equal((await newCli.json<Listed>('etcd', 'backups', ZONE)).retention.rules.weekly, 52);
+    const { schedule } = await newCli.json<{ schedule: { input: object } }>('schedule', 'show', SCHEDULE);
+    assert.ok(!('retention' in schedule.input));
+  });
+
+  test('a roll loses no request', async (t) => {
+    const report = await withoutLoss(t, () => newCli.good(...roll(servicesFile('v3'))));
+    assert.deepEqual(versionsServed(report), ['v1', 'v3']);
+  });
+
+  test('a backup of 0.1.0 is still proven', async () => {
+    const { result } = await newCli.json<BackupDone>('etcd', 'prove', ZONE, oldBackup);
+    assert.match(result.verdict, /proven$/);
+  });
+
+  test('a worker joins', async () => {
+    await newCli.good('node', 'join', ZONE, '--yes');
+    await assertWorkers('worker-0', 'worker-1', 'worker-2');
+  });
+
+  test('a worker of 0.1.0 is removed without a lost request', async (t) => {
+    await withoutLoss(t, () => newCli.good('node', 'remove', ZONE, 'worker-0', '--yes'));
+    await assertWorkers('worker-1', 'worker-2');
+  });
+
+  test('the schedule produces a proven backup', async () => {
+    const { result } = await newCli.json<BackupDone>('schedule', 'trigger', SCHEDULE);
+    assert.equal(result.verdict, 'proven');
+    backup = result.backup;
+    await kubectl(await machine('border-0'), 'create', 'configmap', 'after-backup');
+  });
+
+  test('the border gets another image while the director is dead', async () => {
+    const recipe = join(release.home, 'recipe');
+    mkdirSync(recipe, { recursive: true });
+    writeFileSync(join(recipe, 'recipe.yaml'), 'name: renamed\nextends: builtin:zone\n');
+    const { id } = await machine('border-0');
+    await powerCut(await machine('director-0'));
+    assert.deepEqual((await migrate('--image', recipe)).borders, ['border-0']);
+    assert.notEqual((await machine('border-0')).id, id);
+  });
+
+  test('a restore through that border brings the zone back', async (t) => {
+    const { operation } = await newCli.json<{ operation: string }>(
+      ...['etcd', 'restore', ZONE, backup, '--yes', '--detach'],
+    );
+    assert.equal(
+      await until('the restore to ask', 300, () => questionOf(newCli, operation), 5_000),
+      'no-safety-backup',
+    );
+    await newCli.good('op', 'decide', operation, 'restore');
+    await newCli.good('op', 'show', operation, '--follow', '--wait', '10m');
+    assert.match(await configMaps(), /from-old-release/);
+    assert.doesNotMatch(await configMaps(), /after-backup/);
+    const report = await withoutLoss(t, async () => {
+      assert.deepEqual((await migrate()).borders, []);
+      assert.match((await newCli.good('migrate', ZONE)).stdout, /needs no migration/);
+    });
+    assert.deepEqual(versionsServed(report), ['v3']);
+  });
+
+  test('the zone is destroyed', async () => {
+    await newCli.good('zone', 'destroy', ZONE, '--yes');
+    const left = (await inventory()).filter((item) => !atStart.includes(item) && !OUTLIVES_ZONE.test(item));
+    assert.deepEqual(left, []);
+  });
+});
