@@ -9,7 +9,7 @@ import { instanceActs } from './instances.ts';
 import { leftoversActs } from './leftovers.ts';
 import { manifestActs } from './manifests.ts';
 import { planStore } from '../cloud/stored-plan.ts';
-import { planActs, planMeans } from './plans.ts';
+import { planActs, planChecks, planMeans } from './plans.ts';
 import { servicesRecordActs } from './services-record.ts';
 import { storeActs } from './store.ts';
 import { tagActs } from './tags.ts';
@@ -23,7 +23,11 @@ export const createActs = (clients: Clients, effects: Partial<Effects>, settings
   ...instanceActs(clients),
   ...leftoversActs(clients, effects, settings),
   ...manifestActs(clients, settings),
-  ...planActs(planStore(clients.s3, settings.bucket), planMeans(clients, settings.bucket)),
+  ...planActs(
+    planStore(clients.s3, settings.bucket),
+    planMeans(clients, settings.bucket),
+    planChecks(clients, settings.bucket),
+  ),
   ...servicesRecordActs(clients),
   ...storeActs(clients, settings),
   ...tagActs(clients, effects),

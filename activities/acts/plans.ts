@@ -13,6 +13,7 @@ import {
   splitPlan,
   type PlanPath,
 } from '../../domain/stored-plan.ts';
+import { imagesToLaunch } from '../../domain/zone/releases.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
@@ -21,6 +22,7 @@ import { describeBackup } from '../cloud/backup-store.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { mustReadManifest } from '../cloud/manifests.ts';
 import { recordSetsOf } from '../cloud/record-sets.ts';
+import { mustHaveBordersFor, mustHaveUsableImages } from '../cloud/releases.ts';
 import { mustReadPages, mustReadPlan, type PlanStore } from '../cloud/stored-plan.ts';
 import { mustReadServices, readActiveGround } from '../cloud/zone-services.ts';
 import { asActivity } from '../frame/failures.ts';
@@ -36,7 +38,16 @@ export interface PlanRequest<T extends Planned = Planned> {
   readonly again?: true;
 }
 
-export const planActs = (store: PlanStore, means: PlanMeans) => ({
+/** Refuses an operation that the zone's machines could not carry out. */
+export interface PlanChecks {
+  readonly beforePlanning: (
+    type: Planned,
+    input: { readonly zone?: string; readonly machine?: string },
+  ) => Promise<void>;
+  readonly afterPlanning: (zone: string, plan: unknown) => Promise<void>;
+}
+
+export const planActs = (store: PlanStore, means: PlanMeans, checks?: PlanChecks) => ({
   /**
    * Makes an operation's plan, once. Asked again, also of a worker whose release would plan otherwise, it is the one that
    * is kept: so what was approved is what runs.
@@ -50,8 +61,11 @@ export const planActs = (store: PlanStore, means: PlanMeans) => ({
       'pages' in input
         ? JSON.parse(await mustReadPages(store, { operation, of: planInput(request) }, input.pages, signal))
         : input;
+    await checks?.beforePlanning(type, whole);
     const watched = watch(means);
     const plan = await planners[type](whole as never, watched.means);
+    // A bake has no zone, and may start from any image.
+    if (type !== 'BakeAmi') await checks?.afterPlanning(whole.zone, plan);
     const grounds = watched.hash(whole);
     const { text, texts } = splitPlan(plan, { bucket: store.bucket, operation });
     if (kept !== undefined) {
@@ -116,3 +130,19 @@ export const planMeans = ({ s3, route53 }: Pick<Clients, 's3' | 'route53'>, buck
     },
   };
 };
+
+/** Clients check the same, but a schedule, a watch or the Temporal UI starts a workflow without a client. */
+export const planChecks = (clients: Pick<Clients, 'ec2' | 's3'>, bucket: string): PlanChecks => ({
+  async beforePlanning(type, { zone, machine }) {
+    // A new zone has no border yet, and its image is checked with the plan.
+    if (zone === undefined || type === 'CreateZone') return;
+    await mustHaveBordersFor(
+      clients,
+      { bucket, zone },
+      { type, machine },
+      Context.current().cancellationSignal,
+    );
+  },
+  afterPlanning: (zone, plan) =>
+    mustHaveUsableImages(clients, zone, imagesToLaunch(plan), Context.current().cancellationSignal),
+});

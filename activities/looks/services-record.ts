@@ -1,10 +1,24 @@
 import { Context } from '@temporalio/activity';
 import type { ServicesGround } from '../../domain/services/ground.ts';
 import type { Clients } from '../cloud/clients.ts';
+import { mustHaveBordersFor } from '../cloud/releases.ts';
 import { mustReadServices, readActiveGround, type ServicesName } from '../cloud/zone-services.ts';
 import { asActivity } from '../frame/failures.ts';
 
-export const servicesRecordLooks = ({ s3 }: Pick<Clients, 's3'>) => ({
+type Aws = Pick<Clients, 'ec2' | 's3'>;
+
+/**
+ * Service operations query the border and correct the record before they plan, so the check in `plan.make` would be too late.
+ * They begin with one of the two activities below.
+ */
+async function checkBorders(clients: Aws, name: ServicesName): Promise<void> {
+  const { info, cancellationSignal } = Context.current();
+  const type = info.workflowType;
+  if (type === 'RollingServiceUpdate' || type === 'ApplyServices')
+    await mustHaveBordersFor(clients, name, { type }, cancellationSignal);
+}
+
+export const servicesRecordLooks = ({ ec2, s3 }: Aws) => ({
   /** What is recorded of some services. */
   'services.ground': asActivity(
     'read what a zone has',
@@ -15,6 +29,7 @@ export const servicesRecordLooks = ({ s3 }: Pick<Clients, 's3'>) => ({
       Pick<ServicesGround, 'recorded'>
     > => {
       const ground = await readActiveGround(s3, name, Context.current().cancellationSignal);
+      await checkBorders({ ec2, s3 }, name);
       const recorded = Object.entries(ground.recorded).filter(([service]) => services.includes(service));
       return { recorded: Object.fromEntries(recorded) };
     },
@@ -26,6 +41,7 @@ export const servicesRecordLooks = ({ s3 }: Pick<Clients, 's3'>) => ({
     async ({ services, ...name }: ServicesName & { readonly services?: string }): Promise<string[]> => {
       const signal = Context.current().cancellationSignal;
       const { recorded } = await readActiveGround(s3, name, signal);
+      await checkBorders({ ec2, s3 }, name);
       const sent =
         services === undefined ? {} : await mustReadServices(s3, { bucket: name.bucket, services }, signal);
       return [...new Set([...Object.keys(recorded), ...Object.keys(sent)])];

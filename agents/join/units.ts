@@ -2,29 +2,9 @@ import { readFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { AGENTS } from '../../domain/agents.ts';
 import { type Agents, agentsOf, unitName } from '../../domain/machines/agent.ts';
+import { SERVER_UNITS } from '../../domain/machines/servers.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
-
-/** The zone's servers; the image has their units, none enabled. */
-const SERVERS: Readonly<Record<MachineRole, readonly string[]>> = {
-  director: [
-    'etcd.service',
-    'kube-apiserver.service',
-    'kube-controller-manager.service',
-    'kube-scheduler.service',
-    'zonewright-bootstrap.service',
-    'etcd-discovery.service',
-    'zonewright-discovery-users.service',
-  ],
-  worker: [
-    'zonewright-egress.service',
-    'containerd.service',
-    'zonewright-images.service',
-    'kubelet.service',
-    'kube-proxy.service',
-  ],
-  border: [],
-};
 
 /** What takes a while and needs no certificate: started while the join waits for those. */
 export const EARLY: Readonly<Partial<Record<MachineRole, readonly string[]>>> = {
@@ -38,7 +18,7 @@ export function unitsOf(config: Pick<MachineConfig, 'role'>, agents: Agents = AG
       .filter(([, agent]) => (agent.first ?? false) === first)
       .map(([name, agent]) => unitName(name, agent)),
   );
-  return [...before, ...SERVERS[config.role], ...after];
+  return [...before, ...SERVER_UNITS[config.role], ...after];
 }
 
 /** Units that must be restarted to know of a renewed certificate: servers and the other agents read theirs anew. */

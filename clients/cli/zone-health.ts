@@ -1,6 +1,7 @@
 /** `zonewright zone health` and `zone drift`: whether a zone works, and whether it is what it was made as. */
 import type { Command } from 'commander';
 import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
+import type { MachineRelease } from '../../domain/zone/releases.ts';
 import { table, verb, type Output } from '../terminal/output.ts';
 import { parseDuration } from './operation-options.ts';
 import { startsOperation } from './start-verb.ts';
@@ -26,23 +27,45 @@ export function addHealthCommands(zone: Command): void {
 async function health(output: Output, name: string): Promise<ExitCode> {
   const { activeZone } = await import('../zones/find-zone.ts');
   const { lookAtHealth } = await import('../zones/look.ts');
+  const { lookAtReleases } = await import('../overview/zone.ts');
+  const { Looking } = await import('../overview/unseen.ts');
+  const { releaseLines } = await import('../terminal/releases.ts');
   const { withTemporal } = await import('../../connections/session.ts');
   return withTemporal(async ({ client, context }) => {
     const manifest = await activeZone(name, context);
     const { zone, domain } = manifest;
-    const found = await lookAtHealth(client, manifest);
-    if (found === undefined) {
-      throw new ClientError(EXIT.failed, `Cannot look into ${domain}: nobody in it answers`, {
-        expectation: `a border with an image of this release; "zonewright zone show ${zone}" says what can be seen without one`,
-      });
-    }
+    const [found, releases] = await Promise.all([
+      lookAtHealth(client, manifest),
+      lookAtReleases(context, manifest, new Looking()),
+    ]);
+    if (found === undefined) throw await noAnswer(zone, domain, releases ?? []);
     const { layers } = found;
     const healthy = layers.every(({ state }) => state === 'healthy');
     const rows = layers.flatMap(({ layer, state, problems: [first = '', ...others] }) => [
       [layer, state, first],
       ...others.map((problem) => ['', '', problem]),
     ]);
-    output.result({ format: 'health/1', zone, healthy, layers }, table(['layer', 'is', ''], rows));
+    const text = [table(['layer', 'is', ''], rows), ...releaseLines(zone, releases ?? [])].join('\n');
+    output.result({ format: 'health/1', zone, healthy, layers, ...(releases && { releases }) }, text);
     return healthy ? EXIT.done : EXIT.failed;
+  });
+}
+
+/** Says which release each border runs, since one that is too old to answer looks like a dead one. */
+async function noAnswer(
+  zone: string,
+  domain: string,
+  releases: readonly MachineRelease[],
+): Promise<ClientError> {
+  const { borderFix } = await import('../../domain/zone/border-needs.ts');
+  const borders = releases.filter(({ role }) => role === 'border');
+  const old = borders.find(({ activities }) => activities?.includes('cluster.watch') !== true);
+  const running = borders.map(({ machine, release }) => `; ${machine} runs zonewright ${release}`).join('');
+  const reason = old
+    ? 'its border is too old to report health'
+    : "the zone's Temporal worker is not responding";
+  const expected = old ? `a newer border: run "${borderFix(zone, old)}"` : 'a border that is running';
+  return new ClientError(EXIT.failed, `Cannot look into ${domain}: ${reason}${running}`, {
+    expectation: `${expected}; "zonewright zone show ${zone}" says what can be seen without one`,
   });
 }

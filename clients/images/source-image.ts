@@ -4,6 +4,7 @@ import { AGENTS } from '../../domain/agents.ts';
 import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/plan.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
 import { everything } from '../../domain/pages.ts';
+import { outdatedImage, type Tags } from '../../domain/zone/releases.ts';
 import type { ZoneSpec } from '../../domain/zone/spec.ts';
 import { otherKubernetes } from '../../domain/zone/versions.ts';
 
@@ -19,6 +20,7 @@ export interface SourceImage {
   readonly rootDevice?: string | undefined;
   /** Names of the agents in it, where a bake made it. */
   readonly agents?: readonly string[];
+  readonly tags: Tags;
   /** Minor version, where it says so. */
   readonly kubernetes?: string | undefined;
 }
@@ -87,7 +89,7 @@ export async function findZoneImage(
   const image = await findSourceImage(aws, id);
   if ('expected' in image) return image;
   const { agents, kubernetes } = image;
-  const expected = otherKubernetes(kubernetes, spec.kubernetes.version);
+  const expected = outdatedImage(id, image.tags) ?? otherKubernetes(kubernetes, spec.kubernetes.version);
   if (expected !== undefined) return { expected };
   if (agents === undefined) return image;
   const isWanted = ({ onlyIfTold, settings }: Agent): boolean =>
@@ -116,6 +118,7 @@ const sourceImage = (image: Image): SourceImage => ({
   owner: image.OwnerId ?? '',
   architecture: image.Architecture ?? '',
   rootDevice: image.RootDeviceName,
+  tags: Object.fromEntries((image.Tags ?? []).map(({ Key = '', Value = '' }) => [Key, Value])),
   kubernetes: image.Tags?.find(({ Key }) => Key === KUBERNETES_TAG)?.Value,
   ...agentsIn(image),
 });

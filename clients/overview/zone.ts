@@ -5,6 +5,7 @@ import type { Question } from '../../domain/explain.ts';
 import type { ClusterState } from '../../domain/cluster.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { reachOf, type ZoneReach } from '../../domain/zone/reach.ts';
+import type { MachineRelease } from '../../domain/zone/releases.ts';
 import { COMPONENT_VERSIONS } from '../../domain/zone/versions.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
@@ -16,6 +17,7 @@ import { readGroundIn } from '../services/ground.ts';
 import { diagnose, type Diagnosed } from './health.ts';
 import { lookAtZone } from '../zones/look.ts';
 import { machinesOf, machineStates, unseenMachines, withNodes, type MachineView } from '../zones/machines.ts';
+import { machineReleases } from '../zones/releases.ts';
 import { servicesOf, type ZoneService } from './services.ts';
 import { readWatch } from '../zones/watch.ts';
 import type { Watched } from '../../domain/zone/watch.ts';
@@ -35,6 +37,8 @@ export interface MachinesSeen {
 
 export interface ZoneOverview extends MachinesSeen, Partial<Diagnosed> {
   readonly versions: { readonly kubernetes: string; readonly etcd?: string };
+  /** The release and capabilities of each machine; absent if AWS does not answer. */
+  readonly releases?: readonly MachineRelease[];
   readonly addresses: ZoneReach;
   /** Whether the names of the environment lead to it; absent where the store does not answer. */
   readonly promoted?: boolean;
@@ -75,11 +79,15 @@ export async function lookOver(context: ZonewrightContext, manifest: ZoneManifes
     ({ machine }) =>
       !operations.some(({ type, id }) => type.startsWith('Node') && id.endsWith(`-${machine}`)),
   );
+  const releases = looking.unseen.some(({ what }) => what === 'EC2')
+    ? undefined
+    : await lookAtReleases(context, manifest, looking);
   const services = ground === undefined ? [] : servicesOf(ground, cluster?.nodes);
   const [backups, retention] = stored ?? [];
   return {
     ...(state === 'active' ? diagnose(settled, cluster, services) : {}),
     versions: { kubernetes: spec.kubernetes.version, etcd: COMPONENT_VERSIONS.etcd },
+    ...(releases === undefined ? {} : { releases }),
     addresses: reachOf(manifest),
     ...{ machines, services, ...names },
     backups: {
@@ -92,6 +100,13 @@ export async function lookOver(context: ZonewrightContext, manifest: ZoneManifes
     unseen: looking.unseen,
   };
 }
+
+export const lookAtReleases = (
+  context: ZonewrightContext,
+  manifest: ZoneManifest,
+  looking: Looking,
+): Promise<MachineRelease[] | undefined> =>
+  looking.at('releases', () => withAws(context, (aws) => machineReleases(aws, manifest)));
 
 /** Machines as EC2 has them, and their nodes as Kubernetes has them. */
 export async function lookAtMachines(

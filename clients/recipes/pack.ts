@@ -9,6 +9,7 @@ import type { ArchiveSource } from './possible.ts';
 import { readRecipe } from './read-recipe.ts';
 import { collectSources, type ToolResolver } from './sources.ts';
 import { writeArchive, type EntryToWrite } from './write-archive.ts';
+import { mustHaveZoneUnits } from './zone-units.ts';
 
 export interface PackOptions {
   readonly resolveTool: ToolResolver;
@@ -53,6 +54,7 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
     read.layers.map((layer) => withExtras(layer, extras)),
     { image: { architecture: recipe.architecture, kubernetes }, cache, hashes, resolveTool },
   );
+  await mustHaveZoneUnits(join(folder, 'recipe.yaml'), recipe, sources);
   const entries = await listEntries(recipe, sources, hashes);
   const digest = createHash('sha256').update(canonicalListing(entries)).digest('hex');
   const archivePath = join(cache, 'recipes', `${digest}.tar.gz`);

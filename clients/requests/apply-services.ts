@@ -28,7 +28,7 @@ export async function prepareApplyServices(
   wish: ApplyWish,
 ): Promise<OperationRequest<'ApplyServices'>> {
   const services = await readServices(file);
-  const ground = await readGround(sources.context, wish.zone);
+  const ground = await readGround(sources.context, wish.zone, 'ApplyServices');
   const known = { ...ground.recorded, ...services };
   for (const service of wish.only ?? []) mustKnow(known, service, `${ground.zone} or "${file}"`);
   const given = await withSecretVersions(sources.context, withRegistrations(ground, services), file);
@@ -44,7 +44,7 @@ export async function prepareServiceRemoval(
   service: string,
   wish: RollWish,
 ): Promise<OperationRequest<'ApplyServices'>> {
-  const ground = await readGround(sources.context, name);
+  const ground = await readGround(sources.context, name, 'ApplyServices');
   mustKnow(ground.recorded, service, ground.zone);
   const { zone, domain } = ground;
   const named = { id: `remove-${zone}-${service}`, question: `Remove ${service} from ${domain}?` };

@@ -10,6 +10,7 @@ import { backupsOf, chooseBackup } from '../etcd/backups.ts';
 import { readGroundIn } from '../services/ground.ts';
 import { duration } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
+import { mustHaveBordersFor, mustHaveUsableImage } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
 import { deprecatedRestoreFields } from '../terminal/deprecated-fields.ts';
@@ -21,6 +22,7 @@ export async function prepareEtcdRestore(
   wanted: string,
 ): Promise<OperationRequest<'EtcdRestore'>> {
   const manifest = await activeZone(name, context);
+  await mustHaveBordersFor(context, manifest, { type: 'EtcdRestore' });
   const { zone, environment } = manifest;
   // The latest is one without doubts; who names one that is proven in part is told them in the plan.
   const isFit = ({ state }: Backup): boolean => state === 'proven';
@@ -31,6 +33,7 @@ export async function prepareEtcdRestore(
     const expectation = `a proven one; "zonewright etcd prove ${zone} ${backup.backup}" proves it`;
     throw new ClientError(EXIT.refused, message, { expectation });
   }
+  await mustHaveUsableImage(context, manifest);
   const plan = planRestore(manifest, backup, nodeUserData);
   const { steps, ...shown } = plan;
   return operationRequest({

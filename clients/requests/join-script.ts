@@ -25,6 +25,7 @@ import { storedChecksum } from '../recipes/upload.ts';
 import { table } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { mustKeepSkew } from '../zones/skew.ts';
+import { mustHaveBordersFor, mustHaveUsableImage } from '../zones/releases.ts';
 import { joinedText } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
@@ -56,11 +57,13 @@ export async function prepareJoinScript(
     'the options',
   );
   const manifest = await activeZone(zone, context);
+  await mustHaveBordersFor(context, manifest, { type: 'NodeJoin' });
   const request = { role: 'worker', machine, host } as const;
   const plan = planJoin(manifest, request, nodeUserData);
   const { name, podCidr } = plan.machine;
   const folder = out ?? `join-${plan.zone}-${name}`;
   mustBePossible(folder, expires);
+  await mustHaveUsableImage(context, manifest);
   await withAws(context, (aws) => mustKeepSkew(aws, manifest, [plan]));
   const recipe = await withAws(context, (aws) => recipeOf(aws, context.store.bucket, manifest));
   return operationRequest({

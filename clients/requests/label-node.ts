@@ -6,6 +6,7 @@ import { readGroundIn } from '../services/ground.ts';
 import { table } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { findMachine } from '../zones/machines.ts';
+import { mustHaveBordersFor } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 
@@ -23,6 +24,7 @@ export async function prepareLabelNode(
 ): Promise<OperationRequest<'LabelNode'>> {
   const labels = parse(wantedLabels, labelsOf(given), 'the labels');
   const manifest = await activeZone(zone, context);
+  await mustHaveBordersFor(context, manifest, { type: 'LabelNode' });
   const { bucket } = context.store;
   const { machine } = findMachine(manifest, name);
   const ground = await withAws(context, (aws) => readGroundIn(aws, bucket, manifest));

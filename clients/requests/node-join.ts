@@ -10,6 +10,7 @@ import { readPrices } from '../prices.ts';
 import { mustHaveQuota, needsOf, type QuotaUse } from '../quotas.ts';
 import { table } from '../terminal/output.ts';
 import { findZone } from '../zones/find-zone.ts';
+import { mustHaveBordersFor } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
 
@@ -35,6 +36,7 @@ export async function prepareNodeJoins(
   const request = joinOf(wish);
   const prices = await readPrices(sources.context.prices);
   const manifest = await findZone(zone, sources.context);
+  await mustHaveBordersFor(sources.context, manifest, { type: 'NodeJoin' });
   const plans = plansOf(manifest, request, wish.count ?? 1);
   await withAws(sources.context, async (aws) => {
     await mustBeOffered(aws, manifest, plans);

@@ -7,6 +7,7 @@ import { planRemove, type RemovePlan } from '../../domain/zone/remove.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { lookAtNode } from '../zones/look.ts';
 import { findMachine, machinesOf, machineStates, type MachineState } from '../zones/machines.ts';
+import { mustHaveBordersFor } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
 import { isHost } from '../../domain/hosts.ts';
@@ -55,6 +56,7 @@ async function planned(
   { force = false, last = false }: RemoveWish,
 ): Promise<{ readonly plan: RemovePlan; readonly state: MachineState }> {
   const manifest = await findZone(zone, context);
+  await mustHaveBordersFor(context, manifest, { type: 'NodeRemove' });
   const { machine, role, instanceId } = findMachine(manifest, name);
   const ofRole = machinesOf(manifest).filter((other) => other.role === role);
   if (ofRole.length === 1 && !last) {

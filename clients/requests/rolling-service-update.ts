@@ -29,7 +29,7 @@ export async function prepareRollingUpdate(
 ): Request {
   // What is wrong in the file is said first, whoever can be reached.
   const file = await servicesOfFile(service, wish);
-  const ground = await readGround(sources.context, name);
+  const ground = await readGround(sources.context, name, 'RollingServiceUpdate');
   const recorded = mustKnow(ground.recorded, service, ground.zone);
   const given = file && endpointsIn(ground, file)[service];
   const spec = withImages(service, given ?? recorded.spec, wish.image ?? []);
@@ -43,7 +43,7 @@ export async function prepareRestart(
   service: string,
   wish: RollWish,
 ): Request {
-  const ground = await readGround(sources.context, name);
+  const ground = await readGround(sources.context, name, 'RollingServiceUpdate');
   const { spec } = mustKnow(ground.recorded, service, ground.zone);
   return requestChange(sources, ground, { service, spec, restart: true }, wish);
 }
@@ -61,7 +61,7 @@ export async function prepareScale(
   count: string,
   wish: RollWish,
 ): Request {
-  const ground = await readGround(sources.context, name);
+  const ground = await readGround(sources.context, name, 'RollingServiceUpdate');
   const { spec } = mustKnow(ground.recorded, service, ground.zone);
   const { num_instances } = parse(
     serviceSchema.pick({ num_instances: true }),
@@ -85,7 +85,7 @@ export async function prepareRollback(
   service: string,
   { to, ...wish }: RollWish & { readonly to?: number },
 ): Request {
-  const ground = await readGround(sources.context, name);
+  const ground = await readGround(sources.context, name, 'RollingServiceUpdate');
   const revisions = await readRevisions(sources.context, ground, service);
   const { spec } = revisionBefore(revisions, ground, service, to);
   return requestChange(sources, ground, { service, spec }, wish);

@@ -8,6 +8,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { imageOf, refuseOtherPlace, UNBAKED } from '../zones/prepare.ts';
 import { readExistingZoneSpec } from '../zones/read-spec.ts';
+import { mustHaveBordersFor } from '../zones/releases.ts';
 import { bakeRequest } from './bake-ami.ts';
 import { mustBeOffered, mustHaveRoom } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
@@ -28,6 +29,7 @@ export async function prepareUpdateZone(
   const { context, tool: resolveTool, progress: onProgress } = sources;
   refuseOtherPlace(spec, context, file);
   const manifest = await activeZone(zoneName(spec.zone), context);
+  await mustHaveBordersFor(context, manifest, { type: 'UpdateZone' });
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {
     // A recipe makes another image with each release, and nobody who wants a worker more wants all of them anew.

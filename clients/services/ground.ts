@@ -1,4 +1,5 @@
 /** What a plan about services needs to know: read from the zone store, as the last operations left it. */
+import type { OperationType } from '../../domain/operations.ts';
 import { groundOf, type ServicesGround } from '../../domain/services/ground.ts';
 import { servicesRecordKey, servicesRecordSchema } from '../../domain/services/record.ts';
 import { nearestWord } from '../../domain/spelling.ts';
@@ -9,22 +10,27 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readDocument } from '../../connections/zone-store.ts';
 import { listManifests, listManifestsFor } from '../zones/manifests.ts';
+import { mustHaveBordersFor } from '../zones/releases.ts';
 import { skipUnreadable, type OnUnreadable } from '../../domain/stored.ts';
 
 /**
  * @param zone name or domain; the only active zone without it
+ * @param operation that is being planned: the zone's borders must be able to serve it
  * @throws {ClientError} when there is no such zone, or it is not active
  */
 export async function readGround(
   context: ZonewrightContext,
   zone: string | undefined,
+  operation?: OperationType,
 ): Promise<ServicesGround> {
   return withAws(context, async (aws) => {
     const { bucket } = context.store;
     const manifests = await (zone === undefined
       ? listManifests(aws, bucket)
       : listManifestsFor(aws, bucket, zone));
-    return readGroundIn(aws, bucket, pick(manifests, zone));
+    const manifest = pick(manifests, zone);
+    if (operation !== undefined) await mustHaveBordersFor(context, manifest, { type: operation });
+    return readGroundIn(aws, bucket, manifest);
   });
 }
 

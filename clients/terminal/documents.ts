@@ -10,6 +10,7 @@ import type { InstanceState } from '../../domain/services/instances.ts';
 import type { RecordedService } from '../../domain/services/record.ts';
 import type { Revision } from '../../domain/services/revisions.ts';
 import type { SecretVersion } from '../../domain/services/secret-versions.ts';
+import type { MachineRelease } from '../../domain/zone/releases.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import type { WatchState } from '../zones/watch.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
@@ -89,7 +90,13 @@ export interface Documents extends AccountDocuments, CertificateDocuments {
   /** `zone show`: how the zone is, and its manifest. */
   'zone/1': Omit<ZoneManifest, 'format'> & ZoneOverview;
   /** `zone health`: each layer needs those before it. */
-  'health/1': { readonly zone: string; readonly healthy: boolean; readonly layers: readonly LayerHealth[] };
+  'health/1': {
+    readonly zone: string;
+    readonly healthy: boolean;
+    readonly layers: readonly LayerHealth[];
+    /** The release and capabilities of each machine; absent if AWS does not answer. */
+    readonly releases?: readonly MachineRelease[];
+  };
   /** `zone watch`; the rules are absent once it has ended. */
   'watch/1': WatchState;
   /** `zone tunnel`, once it is open; it ends with the command. */

@@ -8,6 +8,7 @@ import { watchedLines } from '../zones/watch.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { Unseen } from '../overview/unseen.ts';
 import { table } from './output.ts';
+import { releaseLines } from './releases.ts';
 import { questionLines } from './screen.ts';
 
 export function zoneText(manifest: ZoneManifest, overview: ZoneOverview): string {
@@ -20,6 +21,7 @@ export function zoneText(manifest: ZoneManifest, overview: ZoneOverview): string
     ...factLines(manifest, overview),
     ...unseenLines(unseen),
     ...(machines.length > 0 ? ['', machinesTable(machines)] : []),
+    ...releaseLines(manifest.zone, overview.releases ?? []),
     ...(services.length > 0 ? ['', servicesTable(services)] : []),
     ...operationLines(overview),
     ...(problems.length > 0 ? ['', 'wrong:', ...problems.map((one) => `  ${one}`)] : []),

@@ -1,8 +1,15 @@
 /** Questions that only a worker inside a zone can answer. They change nothing. */
-import { ActivityFailure, TimeoutFailure, WorkflowFailedError, type Client } from '@temporalio/client';
+import {
+  ActivityFailure,
+  ApplicationFailure,
+  TimeoutFailure,
+  WorkflowFailedError,
+  type Client,
+} from '@temporalio/client';
 import { MINUTE } from '../../domain/durations.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import { QUEUES } from '../../domain/queues.ts';
+import { UNREGISTERED_ACTIVITY } from '../../domain/reasons/failure.ts';
 import type { InstanceState } from '../../domain/services/instances.ts';
 import type { ClusterState } from '../../domain/cluster.ts';
 import type { ClusterMade } from '../../domain/zone/cluster-made.ts';
@@ -123,13 +130,15 @@ async function forget(client: Client, workflowId: string): Promise<void> {
   await client.workflowService.deleteWorkflowExecution({ namespace, workflowExecution: { workflowId } });
 }
 
-/** Nobody answered in time: no worker, or one that waits for something itself. */
+/** No answer came: there is no worker, it waits for something itself, or it is too old to have the activity. */
 function isSilence(error: unknown): boolean {
   if (!(error instanceof WorkflowFailedError)) return false;
   const { cause } = error;
   return (
     cause instanceof TimeoutFailure ||
     (cause instanceof ActivityFailure &&
-      (cause.retryState === 'TIMEOUT' || cause.cause instanceof TimeoutFailure))
+      (cause.retryState === 'TIMEOUT' ||
+        cause.cause instanceof TimeoutFailure ||
+        (cause.cause instanceof ApplicationFailure && cause.cause.type === UNREGISTERED_ACTIVITY)))
   );
 }

@@ -1,9 +1,17 @@
 /** Reads which release each machine of a zone runs. Activities use activities/cloud/releases.ts. */
-import { loadEc2, type AwsClients } from '../../connections/aws.ts';
+import { loadEc2, withAws, type AwsClients } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readText } from '../../connections/zone-store.ts';
 import { everything } from '../../domain/pages.ts';
+import { mustBeServed, type OperationOn } from '../../domain/zone/border-needs.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { findReleases, type MachineRelease, type ReleaseSources } from '../../domain/zone/releases.ts';
+import {
+  findReleases,
+  mustNotBeOutdated,
+  type MachineRelease,
+  type ReleaseSources,
+  type Tags,
+} from '../../domain/zone/releases.ts';
 
 /** @param role only the machines of this role */
 export function machineReleases(
@@ -12,19 +20,43 @@ export function machineReleases(
   role?: string,
 ): Promise<MachineRelease[]> {
   const sources: ReleaseSources = {
-    imageTags: async (ids) => {
-      // A filter, because `ImageIds` fails the whole request if one image has been deregistered.
-      const Filters = [{ Name: 'image-id', Values: [...ids] }];
-      const pages = loadEc2().paginateDescribeImages({ client: aws.ec2 }, { Filters });
-      const images = await everything(pages, (page) => page.Images);
-      return new Map(
-        images.map(({ ImageId = '', Tags = [] }) => [
-          ImageId,
-          Object.fromEntries(Tags.map(({ Key = '', Value = '' }) => [Key, Value])),
-        ]),
-      );
-    },
+    imageTags: (ids) => imageTags(aws, ids),
     text: ({ bucket, key }) => readText(aws, bucket, key),
   };
   return findReleases(manifest, sources, role);
+}
+
+/** @throws {ZonewrightError} `Conflict` if a border of the zone is too old for the operation */
+export function mustHaveBordersFor(
+  context: ZonewrightContext,
+  manifest: ZoneManifest,
+  operation: OperationOn,
+): Promise<void> {
+  return mustBeServed(manifest, operation, () =>
+    withAws(context, (aws) => machineReleases(aws, manifest, 'border')),
+  );
+}
+
+/** @throws {InvalidInput} if a new machine of the zone's image could not join */
+export async function mustHaveUsableImage(
+  context: ZonewrightContext,
+  { zone, imageId }: ZoneManifest,
+): Promise<void> {
+  mustNotBeOutdated(zone, await withAws(context, (aws) => imageTags(aws, [imageId])));
+}
+
+export async function imageTags(
+  aws: Pick<AwsClients, 'ec2'>,
+  ids: readonly string[],
+): Promise<Map<string, Tags>> {
+  // A filter, because `ImageIds` fails the whole request if one image has been deregistered.
+  const Filters = [{ Name: 'image-id', Values: [...ids] }];
+  const pages = loadEc2().paginateDescribeImages({ client: aws.ec2 }, { Filters });
+  const images = await everything(pages, (page) => page.Images);
+  return new Map(
+    images.map(({ ImageId = '', Tags = [] }) => [
+      ImageId,
+      Object.fromEntries(Tags.map(({ Key = '', Value = '' }) => [Key, Value])),
+    ]),
+  );
 }

@@ -46,12 +46,23 @@ export function reasonOf(error: unknown): string {
   // Of a name with several addresses, each has refused.
   if (Array.isArray(errors) && errors.length > 0) return [...new Set(errors.map(reasonOf))].join('; ');
   return (
+    missingOnBorder(message) ??
     awsReason(error) ??
     kubernetesReason(error) ??
     grpcReason(error) ??
     connectionReason(error) ??
     (message || name)
   );
+}
+
+/** The type of the failure with which Temporal's SDK answers an activity that its worker does not have. */
+export const UNREGISTERED_ACTIVITY = 'NotFoundError';
+
+/** The SDK's message lists all activities of the worker. Only a border has `etcd.snapshot`, in every release. */
+function missingOnBorder(message: string): string | undefined {
+  const [, activity] = /^Activity function (\S+) is not registered on this Worker/.exec(message) ?? [];
+  if (activity === undefined || !message.includes('"etcd.snapshot"')) return undefined;
+  return `the zone's border is too old: it lacks the activity "${activity}". Run "zonewright migrate ZONE" for a zone of 0.1.0, otherwise "zonewright node replace ZONE border-0 --image"`;
 }
 
 /** What the attempt before said, where the deadline has ended one that was at work. The SDK gives a time-out no `cause`. */

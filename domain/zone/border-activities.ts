@@ -6,7 +6,7 @@
 const names = (text: string): string[] => text.trim().split(/\s+/);
 
 /** A resource handler has four activities. */
-const handlers = (kinds: string): string[] =>
+export const handlers = (kinds: string): string[] =>
   names(kinds).flatMap((kind) => ['create', 'delete', 'describe', 'ready'].map((verb) => `${kind}.${verb}`));
 
 interface Change {

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { AGENTS } from '../agents.ts';
 import { batchesOf, SOME_AT_ONCE } from '../batches.ts';
+import { InvalidInput } from '../errors.ts';
 import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../image/plan.ts';
 import { machineKeys, softwareSchema, type Software } from '../machine-config.ts';
 import type { Agents } from '../machines/agent.ts';
@@ -46,6 +47,34 @@ export function imageRelease(tags: Tags): string | undefined {
   return tags[BAKE_TAG] === undefined ? undefined : '0.1.0';
 }
 
+/** What is expected instead of an image whose join agent would refuse today's `machine.json`; `undefined` for any other. */
+export function outdatedImage(imageId: string, tags: Tags): string | undefined {
+  if (imageRelease(tags) !== '0.1.0') return undefined;
+  return `an image of zonewright 0.2.0 or later: ${imageId} was baked by 0.1.0, and its machines cannot read the configuration that they get now. Bake a new image with "zonewright image bake builtin:zone"; for an existing zone, run "zonewright migrate ZONE"`;
+}
+
+/** @throws {InvalidInput} if machines of one of these images could not join */
+export function mustNotBeOutdated(zone: string, images: ReadonlyMap<string, Tags>): void {
+  const issues = [...images].flatMap(([id, tags]) => {
+    const expected = outdatedImage(id, tags);
+    return expected === undefined ? [] : [{ path: 'image', value: id, expected }];
+  });
+  if (issues.length > 0) throw new InvalidInput(`zone "${zone}"`, issues);
+}
+
+/** The images of the instances that a plan launches, wherever it keeps its steps. */
+export function imagesToLaunch(plan: unknown): string[] {
+  if (typeof plan !== 'object' || plan === null) return [];
+  const part = plan as {
+    readonly kind?: unknown;
+    readonly owner?: unknown;
+    readonly plan?: { readonly imageId?: unknown };
+  };
+  if (part.kind !== 'instance') return [...new Set(Object.values(plan).flatMap(imagesToLaunch))];
+  // What has an owner is an entry of the manifest: a machine that exists already.
+  return part.owner === undefined && typeof part.plan?.imageId === 'string' ? [part.plan.imageId] : [];
+}
+
 /** The release of every machine that has an instance or a host in the manifest, or only of the machines of one role. */
 export async function findReleases(
   manifest: Pick<ZoneManifest, 'made'>,
@@ -63,6 +92,17 @@ export async function findReleases(
     releases.push(...(await Promise.all(found)));
   }
   return releases;
+}
+
+/** Each border with the oldest release that its entry in the manifest allows. The real release can only be newer. */
+export function oldestPossibleBorders(manifest: Pick<ZoneManifest, 'made'>): MachineRelease[] {
+  return listedMachines(manifest)
+    .filter(({ role }) => role === 'border')
+    .map(({ machine, role, imageId, instance }) => {
+      const release = releaseInManifest(instance);
+      const activities = borderActivities(release);
+      return { machine, role, imageId, release, source: 'manifest', agents: null, activities };
+    });
 }
 
 interface ListedMachine extends Pick<MachineRelease, 'machine' | 'role' | 'imageId'> {
@@ -115,11 +155,12 @@ function runsOn(role: string, agent: string): boolean {
 
 /**
  * For a machine with neither a report nor image tags. Machines report since 0.3.0, so it is older. Only 0.1.0 recorded
- * neither its version nor a root volume, and no later release can boot an image of 0.1.0.
+ * user data inline with neither its version nor a root volume, and no later release can boot an image of 0.1.0.
  */
-function releaseInManifest({ kind, owner, plan }: ManifestEntry): string {
-  const hasRoot = (plan as Partial<PlanOf<'instance'>> | undefined)?.root !== undefined;
-  return kind === 'instance' && owner.version === undefined && !hasRoot ? '0.1.0' : '0.2.0';
+function releaseInManifest({ owner, plan }: ManifestEntry): string {
+  const { root, userData } = (plan ?? {}) as Partial<PlanOf<'instance'>>;
+  const isFirstRelease = owner.version === undefined && root === undefined && typeof userData === 'string';
+  return isFirstRelease ? '0.1.0' : '0.2.0';
 }
 
 const reportSchema = z.object({ software: softwareSchema });

@@ -1,4 +1,5 @@
 /** The join of a border: real S3, keys, requests and certificates; metadata and STS answer as EC2's do. */
+import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -12,6 +13,8 @@ import { readNodeFacts } from '../../agents/host/metadata.ts';
 import { openMachineStore } from '../../agents/host/store.ts';
 import type { Systemd } from '../../agents/host/systemd.ts';
 import { machineKeys, phaseReportSchema } from '../../domain/machine-config.ts';
+import { RELEASE } from '../../domain/release.ts';
+import { borderActivities } from '../../domain/zone/border-activities.ts';
 import { CERTIFICATE_LATE, LEFT_METRICS } from '../../domain/machines/monitoring.ts';
 import {
   BUCKET,
@@ -109,10 +112,26 @@ const report = async () => phaseReportSchema.parse(JSON.parse(await store.get(ke
 const UNITS =
   'zonewright-api-proxy.service zonewright-ssh.service zonewright-border-agent.service zonewright-haproxy.service zonewright-names.service zonewright-zone-worker.service';
 
+test('an agent refuses an object whose metadata names a newer format', async () => {
+  const own = await openMachineStore(config);
+  const Key = keys.secrets('newer');
+  const put = (format: string): Promise<unknown> =>
+    store.client.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body: '{}', Metadata: { format } }));
+  await put('1');
+  assert.equal(await own.get(Key), '{}');
+  await put('2');
+  await assert.rejects(own.get(Key), /secrets\/newer\.json.*upgrade zonewright/s);
+});
+
 test('a border joins; a second boot keeps what is there and asks for nothing', async () => {
   await joinSigned();
-  const { phase, history } = await report();
+  const { phase, history, software } = await report();
   assert.equal(phase, 'ready');
+  assert.deepEqual(software, {
+    release: RELEASE,
+    agents: ['join', 'api-proxy', 'ssh', 'border', 'haproxy', 'names', 'zone-worker'],
+    activities: borderActivities(RELEASE),
+  });
   assert.deepEqual(
     history.map((entry) => entry.phase),
     ['metadata', 'hostname', 'keys', 'requests', 'certificates', 'configuration', 'units', 'health', 'ready'],

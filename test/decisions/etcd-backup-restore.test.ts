@@ -23,6 +23,14 @@ decisions({ type: 'EtcdBackupRestore', world, input: {} }, [
     ...{ then: 'done', left: [BACKUP] },
   },
   {
+    when: 'a border of 0.1.0 calls it proven without comparing everything',
+    answers: { 'etcd.prove': { ...IN_PART, verdict: 'proven' } },
+    then: 'done',
+    left: [BACKUP],
+    also: async (run) =>
+      assert.partialDeepStrictEqual((await run.end()).result, { verdict: 'partly proven' }),
+  },
+  {
     ...{ when: 'it is not proven, and nobody answers', answers: { 'etcd.prove': DAMAGED } },
     ...{ asks: { 'failure-1': NOBODY_ANSWERS }, then: 'GateFailed', says: /everything was undone/ },
   },

@@ -2,6 +2,7 @@ import { Context } from '@temporalio/activity';
 import { ApplicationFailure, Client, type WorkflowHandle } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { GracefulShutdownPeriodExpiredError, Worker } from '@temporalio/worker';
+import assert from 'node:assert/strict';
 import { keeperId, type AdmissionRequest } from '../../domain/keeper/leases.ts';
 import {
   KEEPER_MESSAGES,
@@ -10,10 +11,12 @@ import {
   type Settled,
   type Standing,
 } from '../../domain/keeper/messages.ts';
+import type { OperationType } from '../../domain/operations.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { eventually, skippingServer } from '../workflows/frame.ts';
 import { Cloud } from './cloud.ts';
+import { isDeclared } from './declared.ts';
 import { Run, type Operation } from './run.ts';
 
 /** What a keeper finds: somebody else is at work. */
@@ -32,6 +35,8 @@ export class Server {
   /** Awaiting a result by the environment's own client would skip the time in which others are to answer. */
   readonly client: Client;
   readonly #runs = new Map<string, Run>();
+  readonly #inputs = new Map<string, { readonly zone?: string; readonly machine?: string }>();
+  readonly #undeclared = new Set<string>();
   #workers: readonly Worker[] = [];
   #ended: Promise<unknown> = Promise.resolve();
   #passing: Promise<void> = Promise.resolve();
@@ -95,7 +100,19 @@ export class Server {
       throw ApplicationFailure.create({ type: 'NotYet', message: 'held', nextRetryDelay: '30 days' });
     // Parts have ids of their own; an operation that has any runs alone.
     const run = this.#runs.get(workflowId) ?? this.#open()[0];
+    this.#checkDeclared(activity, workflowId);
     return run?.cloud.perform(activity, input);
+  }
+
+  /** Operations are refused by what they declare, so each must declare what it schedules on its zone's queue. */
+  #checkDeclared(activity: string, workflowId: string): void {
+    const { workflowType, taskQueue } = Context.current().info;
+    const { zone, machine } = this.#inputs.get(workflowId) ?? {};
+    // A child workflow's input is not known here, so all zones count as its own.
+    const isOwnZone =
+      zone === undefined ? taskQueue.startsWith(zoneQueue('')) : taskQueue === zoneQueue(zone);
+    if (isOwnZone && !isDeclared({ type: workflowType as OperationType, machine }, activity))
+      this.#undeclared.add(`${workflowType}: ${activity}`);
   }
 
   /** Nobody else works on the zones here. */
@@ -110,6 +127,7 @@ export class Server {
     const handleOf = (id: string) => this.client.workflow.getHandle(id);
     const run = new Run(handleOf(workflowId), handleOf, operation);
     this.#runs.set(workflowId, run);
+    this.#inputs.set(workflowId, operation.input);
     const args = [{ actor: 'alice', environment: 'prod.example.com', ...operation.input }];
     await this.#step; // which may be longer than it waits for an answer
     await this.client.workflow.start(operation.type, { taskQueue: QUEUES.workflows, workflowId, args });
@@ -136,5 +154,6 @@ export class Server {
     });
     await this.#env.teardown();
     await this.#passing;
+    assert.deepEqual([...this.#undeclared], [], 'add these to domain/zone/border-needs.ts');
   }
 }

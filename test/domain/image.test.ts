@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { AGENTS } from '../../domain/agents.ts';
 import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
 import { AGENTS_TAG, KUBERNETES_TAG, planBake } from '../../domain/image/plan.ts';
+import { imageRelease } from '../../domain/zone/releases.ts';
 import { kubernetesOf } from '../../domain/recipe.ts';
 import { readRecipe } from '../../clients/recipes/read-recipe.ts';
 import { dependenciesOf, layersOf, type PlannedStep } from '../../domain/plan.ts';
@@ -98,6 +99,12 @@ test('an image names the agents that it has programs of', () => {
   assert.ok(left.includes('sign-in') && left.includes('presence'));
   for (const agent of ['prometheus', 'alertmanager', 'pod-logs']) assert.ok(!left.includes(agent), agent);
   assert.ok(!agents(['signIn'])?.includes('sign-in'));
+});
+
+test('an image names the release that packed its agents', () => {
+  const recipe = { ...content.recipe, release: '0.7.1' };
+  const [image] = planBake({ ...input, content: { ...content, recipe } }).image;
+  assert.equal(imageRelease((image!.plan as { lineage: Record<string, string> }).lineage), '0.7.1');
 });
 
 test('an image names the Kubernetes that its recipe tests for', async () => {

@@ -46,6 +46,9 @@ export async function prove(
     zone,
   });
   await operation.act('backup.proven', { bucket, folder, proof }, 'writing down what was found');
+  // A border of 0.1.0 says "proven" even if it could not compare everything.
+  if (proof.verdict === 'proven' && proof.checks.some(({ outcome }) => outcome === 'not compared'))
+    return { ...proof, verdict: 'partly proven' };
   if (proof.verdict !== 'not proven') return proof;
   throw ApplicationFailure.nonRetryable(
     `Backup "${backup}" is not proven: ${differencesOf(proof.checks) || 'nothing could be compared'}`,

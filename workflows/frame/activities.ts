@@ -3,6 +3,7 @@ import type { Leased } from '../../activities/frame/act.ts';
 import type { Acts, Looks } from '../../activities/index.ts';
 import type { Lease } from '../../domain/keeper/fence.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { onQueue } from './queues.ts';
 
 export type LookName = keyof Looks & string;
 export type ActName = keyof Acts & string;
@@ -48,8 +49,7 @@ export const scheduleLook = <N extends LookName>(
   input: LookInput<N>,
   options: ActivityOptions,
   zone?: string,
-): Promise<LookResult<N>> =>
-  scheduleActivity<LookResult<N>>(name, [input], { ...options, taskQueue: queue(zone) });
+): Promise<LookResult<N>> => scheduleActivity<LookResult<N>>(name, [input], onQueue(queue(zone), options));
 
 /** Schedules an act under an operation's lease, whatever state the operation is in. */
 export const scheduleAct = <N extends ActName>(
@@ -59,7 +59,7 @@ export const scheduleAct = <N extends ActName>(
   options: ActivityOptions,
   zone?: string,
 ): Promise<ActResult<N>> =>
-  scheduleActivity<ActResult<N>>(name, [leased(input, lease)], { ...options, taskQueue: queue(zone) });
+  scheduleActivity<ActResult<N>>(name, [leased(input, lease)], onQueue(queue(zone), options));
 
 /** True for what changes something while it is waited for. */
 export const actsMeanwhile = (name: WaitName): boolean => (ACTING_WAITS as readonly string[]).includes(name);
@@ -73,5 +73,5 @@ export const scheduleWait = <N extends WaitName>(
   zone?: string,
 ): Promise<WaitResult<N>> => {
   const args = [actsMeanwhile(name) ? leased(input, lease) : input];
-  return scheduleActivity<WaitResult<N>>(name, args, { ...options, taskQueue: queue(zone) });
+  return scheduleActivity<WaitResult<N>>(name, args, onQueue(queue(zone), options));
 };

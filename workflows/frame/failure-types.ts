@@ -7,7 +7,7 @@ import {
 } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
 import { duration } from '../../domain/durations.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
+import { reasonOf, UNREGISTERED_ACTIVITY } from '../../domain/reasons/failure.ts';
 
 /** The failure that leaves everything standing. */
 export const KEEP = 'Kept';
@@ -24,6 +24,7 @@ export function foreignIds(error: unknown): readonly string[] {
 /** Our own type of a failure, found under the wrappers that Temporal puts around it. */
 export function failureType(error: unknown): string {
   if (error instanceof ApplicationFailure && error.type && error.type !== KEEP) {
+    if (error.type === UNREGISTERED_ACTIVITY) return 'GateFailed';
     // "Not yet" was the last word because the time was over.
     return error.type === 'NotYet' ? 'GaveUp' : error.type;
   }

@@ -1,5 +1,6 @@
-import { ApplicationFailure } from '@temporalio/workflow';
+import { ApplicationFailure, type ActivityOptions } from '@temporalio/workflow';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { UNREGISTERED_ACTIVITY } from '../../domain/reasons/failure.ts';
 import { PKI_KINDS, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 
 /** The task queue that hosts a kind's activities. */
@@ -9,4 +10,14 @@ export function queueOf(kind: Kind, zone: string | undefined): string {
   if (zone === undefined)
     throw ApplicationFailure.nonRetryable(`Cannot place "${kind}": it needs a zone`, 'InvalidInput');
   return zoneQueue(zone);
+}
+
+/** Options of an activity on this queue. A border that lacks an activity will still lack it later, so that is not retried. */
+export function onQueue(taskQueue: string, options: ActivityOptions): ActivityOptions {
+  if (!taskQueue.startsWith(zoneQueue(''))) return { ...options, taskQueue };
+  return {
+    ...options,
+    taskQueue,
+    retry: { ...options.retry, nonRetryableErrorTypes: [UNREGISTERED_ACTIVITY] },
+  };
 }

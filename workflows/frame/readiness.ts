@@ -2,7 +2,7 @@ import { scheduleActivity } from '@temporalio/workflow';
 import { resources, type Kind } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import type { Operation } from './operation.ts';
-import { queueOf } from './queues.ts';
+import { onQueue, queueOf } from './queues.ts';
 import { wait } from './retries.ts';
 
 /** Images and NAT gateways are known to take up to an hour on a bad day. */
@@ -19,11 +19,14 @@ export async function untilReady(
   if (readySeconds === undefined) return;
   const what = `${noun} ${known.id} to be ready`;
   await operation.account.during(deadlineOf(what, READY_GIVE_UP_MS), () =>
-    scheduleActivity(`${kind}.ready`, [{ ...input, known }], {
-      ...wait(READY_GIVE_UP_MS),
-      taskQueue: queueOf(kind, operation.input.zone),
-      summary: `waiting for ${what}`,
-    }),
+    scheduleActivity(
+      `${kind}.ready`,
+      [{ ...input, known }],
+      onQueue(queueOf(kind, operation.input.zone), {
+        ...wait(READY_GIVE_UP_MS),
+        summary: `waiting for ${what}`,
+      }),
+    ),
   );
 }
 

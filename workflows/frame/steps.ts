@@ -8,7 +8,7 @@ import type { Owner } from '../../domain/resources/resource.ts';
 import { mustBeApproved } from './approval.ts';
 import { failureType } from './failure-types.ts';
 import type { Operation } from './operation.ts';
-import { queueOf } from './queues.ts';
+import { onQueue, queueOf } from './queues.ts';
 import { deadlineOf, untilReady } from './readiness.ts';
 import { EFFECT, UNDO } from './retries.ts';
 import { goOn, isLong } from './runs.ts';
@@ -154,11 +154,11 @@ async function applyStep(
       return await createAndSettle(operation, undo, planned);
     } catch (error) {
       if (isCancellation(error) || !PAST_REPAIR.includes(failureType(error))) throw error;
-      await scheduleActivity(`${kind}.delete`, [{ ...undo.input, lease: operation.lease }], {
-        ...UNDO,
-        taskQueue: queueOf(kind, zone),
-        summary: `removing failed ${step}`,
-      });
+      await scheduleActivity(
+        `${kind}.delete`,
+        [{ ...undo.input, lease: operation.lease }],
+        onQueue(queueOf(kind, zone), { ...UNDO, summary: `removing failed ${step}` }),
+      );
       incarnation += 1;
       undo = register();
       throw error;
@@ -187,12 +187,15 @@ async function createAndSettle(
   const { noun, waitsFor } = resources[kind];
   const taskQueue = queueOf(kind, operation.input.zone);
   const create = () =>
-    scheduleActivity<Ref>(`${kind}.create`, [{ ...input, tags, lease: operation.lease }], {
-      ...EFFECT,
-      ...(waitsFor === undefined ? {} : { scheduleToCloseTimeout: JOIN_GIVE_UP_MS }),
-      taskQueue,
-      summary,
-    });
+    scheduleActivity<Ref>(
+      `${kind}.create`,
+      [{ ...input, tags, lease: operation.lease }],
+      onQueue(taskQueue, {
+        ...EFFECT,
+        ...(waitsFor === undefined ? {} : { scheduleToCloseTimeout: JOIN_GIVE_UP_MS }),
+        summary,
+      }),
+    );
   undo.unanswered = true;
   const ref =
     waitsFor === undefined

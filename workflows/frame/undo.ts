@@ -17,7 +17,7 @@ import { reasonOf } from '../../domain/reasons/failure.ts';
 import type { Account } from './account.ts';
 import { wasNotTakenUp } from './failure-types.ts';
 import { askAboutUndo, type Asking, type Stuck } from './questions.ts';
-import { queueOf } from './queues.ts';
+import { onQueue, queueOf } from './queues.ts';
 import { LOOK, UNDO } from './retries.ts';
 
 /** How to undo one step; registered before its do is scheduled, since a step that timed out may have taken effect. */
@@ -73,11 +73,11 @@ async function undoOne(
   try {
     if (silent.has(taskQueue)) throw nobodyWorks(taskQueue);
     const undo = { ...input, ...(unanswered ? { mayAppear: true } : {}), lease };
-    await scheduleActivity<void>(`${kind}.delete`, [undo], {
-      ...patience,
-      taskQueue,
-      summary: `undoing ${step}`,
-    });
+    await scheduleActivity<void>(
+      `${kind}.delete`,
+      [undo],
+      onQueue(taskQueue, { ...patience, summary: `undoing ${step}` }),
+    );
     account.step(step, { state: 'undone' });
     return undefined;
   } catch (error) {

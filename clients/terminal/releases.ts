@@ -1,0 +1,37 @@
+/** The releases of a zone's machines, as `zone show` and `zone health` print them. */
+import { borderFix, refusedOperations } from '../../domain/zone/border-needs.ts';
+import type { MachineRelease } from '../../domain/zone/releases.ts';
+import { table } from './output.ts';
+
+/** Machines of the same role and software share a row. Below the table: what an old border prevents. */
+export function releaseLines(zone: string, releases: readonly MachineRelease[]): string[] {
+  const groups = Map.groupBy(releases, ({ role, release, imageId, agents, activities }) =>
+    JSON.stringify([role, release, imageId, agents, activities]),
+  );
+  const rows = [...groups.values()].flatMap(([first, ...others]) => {
+    if (first === undefined) return [];
+    const { machine, release, imageId, activities, agents } = first;
+    const machines =
+      others.length > 2
+        ? `${machine} and ${others.length} more`
+        : [first, ...others].map((each) => each.machine).join(', ');
+    return [
+      [
+        machines,
+        release,
+        imageId ?? '',
+        String(activities?.length ?? ''),
+        agents?.join(' ') ?? 'not recorded',
+      ],
+    ];
+  });
+  if (rows.length === 0) return [];
+  const head = ['machines', 'zonewright', 'image', 'activities', 'agents'];
+  return ['', table(head, rows), ...releases.flatMap((each) => tooOld(zone, each) ?? [])];
+}
+
+function tooOld(zone: string, border: MachineRelease): string | undefined {
+  const refused = border.role === 'border' ? refusedOperations(border) : [];
+  if (refused.length === 0) return undefined;
+  return `${border.machine} is too old for ${refused.join(', ')}: run "${borderFix(zone, border)}"`;
+}

@@ -1,0 +1,22 @@
+import type { MachineRole } from '../pki/facts.ts';
+
+/** The zone's servers; the image has their units, none enabled. */
+export const SERVER_UNITS: Readonly<Record<MachineRole, readonly string[]>> = {
+  director: [
+    'etcd.service',
+    'kube-apiserver.service',
+    'kube-controller-manager.service',
+    'kube-scheduler.service',
+    'zonewright-bootstrap.service',
+    'etcd-discovery.service',
+    'zonewright-discovery-users.service',
+  ],
+  worker: [
+    'zonewright-egress.service',
+    'containerd.service',
+    'zonewright-images.service',
+    'kubelet.service',
+    'kube-proxy.service',
+  ],
+  border: [],
+};

@@ -1,0 +1,193 @@
+/** A zone whose border runs 0.1.0: what commands and directly started workflows refuse, and what they show. */
+import assert from 'node:assert/strict';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, test, type TestContext } from 'node:test';
+import { CreateTagsCommand, DescribeImagesCommand, RegisterImageCommand } from '@aws-sdk/client-ec2';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
+import type { ActivityFailure } from '@temporalio/client';
+import { MockActivityEnvironment } from '@temporalio/testing';
+import { Worker } from '@temporalio/worker';
+import { stringify } from 'yaml';
+import { planActs, planChecks, planMeans } from '../../activities/acts/plans.ts';
+import { planStore } from '../../activities/cloud/stored-plan.ts';
+import { servicesRecordLooks } from '../../activities/looks/services-record.ts';
+import { findZoneImage } from '../../clients/images/source-image.ts';
+import type { Documents } from '../../clients/terminal/documents.ts';
+import { readZoneSpec } from '../../clients/zones/read-spec.ts';
+import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { reasonOf } from '../../domain/reasons/failure.ts';
+import { borderActivities } from '../../domain/zone/border-activities.ts';
+import { workflowBundle } from '../../workers/bundle.ts';
+import { startCloud, type Cloud } from '../activities/emulator.ts';
+import { inActivity } from '../activities/run-effect.ts';
+import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { realServer } from '../workflows/frame.ts';
+import { freshPerson } from './cli.ts';
+import { ranAs } from './in-process.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
+const BUCKET = 'zonewright-dev';
+const MIGRATE = /border-0 runs zonewright 0\.1\.0, which .* Run "zonewright migrate zone03" first/;
+
+const sample = (path: string): string =>
+  readFileSync(join(ROOT, 'test/fixtures/releases/0.1.0', path), 'utf8');
+
+let cloud: Cloud;
+let imageId: string;
+let temporal: Awaited<ReturnType<typeof realServer>>;
+let workers: Worker[];
+let running: Promise<unknown>;
+
+before(async () => {
+  [cloud, temporal] = await Promise.all([startCloud(), realServer()]);
+  await cloud.bucket(BUCKET);
+  imageId = await registerOldImage();
+  for (const Key of ['zones/zone03/manifest.json', 'zones/zone03/services.json']) {
+    const Body = sample(`stored/store/${Key}`).replaceAll(/ami-[0-9a-f]+/g, imageId);
+    await cloud.clients.s3.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body }));
+  }
+  const unused = () => Promise.reject(new Error('not part of this test'));
+  const common = { connection: temporal.nativeConnection };
+  workers = await Promise.all([
+    Worker.create({ ...common, taskQueue: QUEUES.workflows, workflowBundle: await workflowBundle() }),
+    Worker.create({
+      ...common,
+      taskQueue: zoneQueue('zone03'),
+      activities: Object.fromEntries(borderActivities('0.1.0').map((name) => [name, unused])),
+    }),
+  ]);
+  running = Promise.all(workers.map((worker) => worker.run()));
+});
+after(async () => {
+  for (const worker of workers) worker.shutdown();
+  await running;
+  await Promise.all([cloud.stop(), temporal.teardown()]);
+});
+
+async function registerOldImage(): Promise<string> {
+  const { ec2 } = cloud.clients;
+  const source = await ec2.send(new DescribeImagesCommand({ ImageIds: [cloud.front.sourceImageId] }));
+  const SnapshotId = source.Images?.[0]?.BlockDeviceMappings?.[0]?.Ebs?.SnapshotId;
+  const BlockDeviceMappings = [{ DeviceName: '/dev/xvda', Ebs: { SnapshotId } }];
+  const { ImageId = '' } = await ec2.send(
+    new RegisterImageCommand({ Name: 'old', RootDeviceName: '/dev/xvda', BlockDeviceMappings }),
+  );
+  const tags = JSON.parse(sample('stored/image-tags.json')) as Record<string, string>;
+  const Tags = Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
+  await ec2.send(new CreateTagsCommand({ Resources: [ImageId], Tags }));
+  return ImageId;
+}
+
+function run(t: TestContext, ...args: string[]) {
+  const { env } = freshPerson(t);
+  const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
+  mkdirSync(contexts, { recursive: true });
+  const context = {
+    temporal: { address: temporal.address, namespace: 'default' },
+    aws: { region: REGION, endpoint: cloud.front.url },
+    store: { bucket: BUCKET },
+    environment: { name: 'dev', domain: 'dev.zonewright.test' },
+  };
+  writeFileSync(join(contexts, 'cloud.yaml'), stringify(context));
+  const credentials = { AWS_ACCESS_KEY_ID: ADMIN.accessKeyId, AWS_SECRET_ACCESS_KEY: ADMIN.secretAccessKey };
+  return ranAs({ ...env, ...credentials, ZONEWRIGHT_CONTEXT: 'cloud' }, ...args);
+}
+
+for (const command of [
+  'etcd restore zone03 latest',
+  'node join zone03',
+  'node remove zone03 worker-1',
+  'node label zone03 worker-1 team=a',
+  'service restart zone03 web',
+  'service rm zone03 web',
+]) {
+  test(`"${command}" is refused, and names the migration`, async (t) => {
+    const { code, stderr } = await run(t, ...command.split(' '), '--yes');
+    assert.match(stderr, MIGRATE);
+    assert.equal(code, 3);
+  });
+}
+
+test('zone show and zone health name the release and the fix', async (t) => {
+  const { stdout } = await run(t, 'zone', 'show', 'zone03');
+  assert.match(stdout, new RegExp(`^border-0 +0\\.1\\.0 +${imageId} +85 +not recorded$`, 'm'));
+  assert.match(stdout, /^worker-0, worker-1 +0\.1\.0 /m);
+  assert.match(stdout, /^border-0 is too old for .*EtcdRestore: run "zonewright migrate zone03"$/m);
+  const { releases } = JSON.parse(
+    (await run(t, 'zone', 'show', 'zone03', '--json')).stdout,
+  ) as Documents['zone/1'];
+  assert.deepEqual(releases?.[0]?.activities, borderActivities('0.1.0'));
+  const health = await run(t, 'zone', 'health', 'zone03');
+  assert.match(health.stderr, /too old .*border-0 runs zonewright 0\.1\.0[^]*"zonewright migrate zone03"/);
+  assert.equal(health.code, 1);
+});
+
+test('zone health lists the releases beside the layers where a border answers', async (t) => {
+  const stored = join(ROOT, 'test/fixtures/releases/0.2.0/stored/store/zones/zone03/manifest.json');
+  const Body = readFileSync(stored, 'utf8').replaceAll('zone03', 'zone05');
+  await cloud.clients.s3.send(
+    new PutObjectCommand({ Bucket: BUCKET, Key: 'zones/zone05/manifest.json', Body }),
+  );
+  const border = await Worker.create({
+    connection: temporal.nativeConnection,
+    taskQueue: zoneQueue('zone05'),
+    activities: {
+      'cluster.watch': async () => ({ layers: [{ layer: 'etcd', state: 'healthy', problems: [] }] }),
+    },
+  });
+  await border.runUntil(async () => {
+    const { stdout } = await run(t, 'zone', 'health', 'zone05');
+    assert.match(stdout, /^border-0 +0\.2\.0 +ami-\w+ +110 /m);
+    assert.doesNotMatch(stdout, /too old/);
+    const { releases } = JSON.parse(
+      (await run(t, 'zone', 'health', 'zone05', '--json')).stdout,
+    ) as Documents['health/1'];
+    assert.deepEqual(
+      releases?.map(({ release }) => release),
+      ['0.2.0', '0.2.0', '0.2.0', '0.2.0'],
+    );
+  });
+});
+
+test('an activity that the border lacks fails without a retry, and names the fix', async () => {
+  const options = { taskQueue: QUEUES.workflows, workflowId: 'lacks', args: [{ zone: 'zone03' }] };
+  await assert.rejects(temporal.client.workflow.execute('LookAtClusterMade', options), (error: Error) => {
+    assert.match(reasonOf(error), /lacks the activity "cluster\.made"\. Run "zonewright migrate/);
+    assert.equal((error.cause as ActivityFailure).retryState, 'NON_RETRYABLE_FAILURE');
+    return true;
+  });
+});
+
+test('a workflow that is started directly is refused by its first activities', async () => {
+  const { clients } = cloud;
+  const acts = planActs(
+    planStore(clients.s3, BUCKET),
+    planMeans(clients, BUCKET),
+    planChecks(clients, BUCKET),
+  );
+  const input = { zone: 'zone03', backup: 'any' } as never;
+  const restore = () => acts['plan.make']({ operation: 'restore.1', type: 'EtcdRestore', input, part: [] });
+  await assert.rejects(inActivity(restore), { type: 'Conflict', message: MIGRATE });
+  const roll = new MockActivityEnvironment({ workflowType: 'RollingServiceUpdate' });
+  const first = () =>
+    servicesRecordLooks(clients)['services.ground']({ bucket: BUCKET, zone: 'zone03', services: [] });
+  await assert.rejects(roll.run(first), { type: 'Conflict', message: MIGRATE });
+});
+
+test('an image of 0.1.0 is refused for a new zone, by the client and by the planning activity', async () => {
+  const { clients } = cloud;
+  const expected = /baked by 0\.1\.0.*"zonewright image bake builtin:zone".*"zonewright migrate ZONE"/;
+  const { spec } = await readZoneSpec(join(ROOT, 'examples/zone.yaml'));
+  const found = await findZoneImage(clients, imageId, spec);
+  assert.match('expected' in found ? found.expected : found.id, expected);
+  const acts = planActs(
+    planStore(clients.s3, BUCKET),
+    planMeans(clients, BUCKET),
+    planChecks(clients, BUCKET),
+  );
+  const { facts } = JSON.parse(sample('stored/store/zones/zone03/manifest.json')) as { facts: object };
+  const input = { zone: 'zone04', spec: { ...spec, zone: 4 }, facts: { ...facts, imageId } } as never;
+  const create = () => acts['plan.make']({ operation: 'create.1', type: 'CreateZone', input, part: [] });
+  await assert.rejects(inActivity(create), { type: 'InvalidInput', message: expected });
+});
