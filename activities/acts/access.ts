@@ -94,7 +94,7 @@ async function writeDown(
 ): Promise<void> {
   const name = { bucket, key: passRecordKey(record.zone, record) };
   try {
-    await putObject(s3, name, JSON.stringify({ format: 1, ...record }), { ifNew: true }, { signal });
+    await putObject(s3, name, JSON.stringify(record), { ifNew: true }, { signal });
   } catch (error) {
     if (!isAlreadyThere(error)) throw error;
   }
