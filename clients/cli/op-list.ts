@@ -79,7 +79,7 @@ async function list(session: Session, output: Output, filter: OperationFilter): 
   await mustBeType(filter.type);
   const { listOperations } = await import('../operations/operations.ts');
   const known = await listOperations(session.client, filter);
-  if (known.some(({ endedAt }) => endedAt === undefined)) await warnOfUnservedVersions(session, output);
+  await warnOfUnservedVersions(session, output);
   const { all, state, outcome, since, until, limit } = filter;
   const isPast = all === true || outcome !== undefined || since !== undefined || until !== undefined;
   if (!isPast || state !== undefined) return known;

@@ -45,7 +45,7 @@ async function show(session: Session, output: Output, name: string, options: Sho
   const { orRecord } = await import('../operations/history.ts');
   const { client } = session;
   const operation = await orRecord(session, name, describeOperation(client, name));
-  if ('workflowId' in operation) return showRecord(output, operation, FORGOTTEN);
+  if ('workflowId' in operation) return showRecord(output, operation);
   if (options.follow === true || options.wait !== undefined) {
     const { follow } = await import('../terminal/follow.ts');
     const { resultText } = await import('../terminal/explanation.ts');
@@ -101,19 +101,22 @@ async function showEnded(session: Session, output: Output, operation: OperationS
     lastProgressOf(session.client, id, runId),
     explainOperation(session.client, id, runId),
   ]);
-  const record = progress === undefined ? await recordOf(session, operation.operation) : undefined;
-  if (record !== undefined && !(record instanceof Error)) return showRecord(output, record, UNANSWERED);
-  const silent = `No worker answers, and ${record === undefined ? 'it has left no record' : `its record cannot be read: ${record.message}`}`;
+  const found = progress === undefined ? await recordOf(session, operation.operation) : undefined;
+  const record = found instanceof Error ? undefined : found;
+  const steps = progress?.steps ?? record?.steps;
+  const silent = `No worker answers, and ${found instanceof Error ? `its record cannot be read: ${found.message}` : 'it has left no record'}`;
   const { state, headline: error, decisions } = explanation;
   const failed = state === 'done' ? {} : { error: { message: error } };
-  const lines = progress === undefined ? [silent] : tree(progress.steps, output);
-  const end = [state === 'done' ? resultText(result) : `error: ${error}`].filter((line) => line !== '');
+  const lines = steps === undefined ? [silent] : tree(steps, output);
+  const ending = state === 'done' ? resultText(result) : `error: ${error}`;
+  const end = [record === undefined ? '' : UNANSWERED, ending].filter((line) => line !== '');
   output.result(
     {
       format: 'operation/1',
       operation,
-      steps: progress?.steps ?? [],
+      steps: steps ?? [],
       decisions,
+      ...(record === undefined ? {} : { record }),
       ...failed,
       ...(result === undefined ? {} : { result }),
     },
@@ -135,7 +138,7 @@ const tree = (steps: readonly StepView[], { width }: Output): string[] =>
 const FORGOTTEN = 'from its record: Temporal does not know it any more';
 const UNANSWERED = 'from its record: no worker answers';
 
-async function showRecord(output: Output, record: OperationRecord, from: string): Promise<ExitCode> {
+async function showRecord(output: Output, record: OperationRecord): Promise<ExitCode> {
   const { explanationOfRecord, summaryOfRecord } = await import('../operations/records.ts');
   const { decisionLines, startedLine } = await import('../terminal/explanation.ts');
   const operation = summaryOfRecord(record);
@@ -145,7 +148,7 @@ async function showRecord(output: Output, record: OperationRecord, from: string)
     startedLine(said),
     ...tree(record.steps, output),
     ...decisionLines(said),
-    from,
+    FORGOTTEN,
   ];
   if (record.error !== undefined) lines.push(`error: ${record.error}`);
   output.result({ format: 'operation/1', operation, steps: record.steps, record }, lines.join('\n'));

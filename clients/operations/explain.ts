@@ -57,7 +57,18 @@ export async function explainOperation(client: Client, name: string, run?: strin
   return { explanation: asEnded(explanation, failure), from, queue, result, unpolled };
 }
 
-const lastSaid = ({ memo }: Pick<WorkflowExecutionDescription, 'memo'>): Explanation | undefined =>
+/** How an operation ended, from its memo and its last event. Needs no worker. Undefined if it ended before it wrote a memo. */
+export async function explainEnded(
+  client: Client,
+  id: string,
+  runId: string,
+): Promise<Explanation | undefined> {
+  const said = lastSaid(await describeWorkflow(client, id, runId));
+  return said && asEnded(said, (await endOf(client, id, runId)).failure);
+}
+
+/** The explanation in an operation's memo. */
+export const lastSaid = ({ memo }: Pick<WorkflowExecutionDescription, 'memo'>): Explanation | undefined =>
   memo?.['explain'] as Explanation | undefined;
 
 /** One that was terminated had no time to say so itself. */
@@ -93,7 +104,9 @@ export async function lookAgain(client: Client, name: string, last?: Look, run?:
   const description = await describeWorkflow(client, name, run);
   const { historyLength: events, workflowId: id, runId } = description;
   const isQuiet = last?.progress !== undefined && last.events === events;
-  const progress = isQuiet ? last.progress : await progressOf(client, id, runId);
+  // If the last query was answered, the next one is sent without checking for a worker first.
+  const isServed = last?.progress !== undefined || (await canBeQueried(client, description));
+  const progress = isQuiet || !isServed ? last?.progress : await progressOf(client, id, runId);
   const isFresh = last !== undefined && Date.now() - last.polledAt < POLLERS_MS;
   const said = lastSaid(description);
   return {

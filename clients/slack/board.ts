@@ -1,10 +1,10 @@
 /** Keeps one message for each operation at what the operation says. */
 import type { webApi } from '@slack/bolt';
 import type { Client } from '@temporalio/client';
-import type { Explanation, Progress } from '../../domain/explain.ts';
-import { explainOperation, lastProgressOf, lookAgain } from '../operations/explain.ts';
+import type { Explanation, Progress, StepView } from '../../domain/explain.ts';
+import { explainEnded, lastSaid, lookAgain } from '../operations/explain.ts';
 import type { Look } from '../operations/explain.ts';
-import { ClientError } from '../../connections/errors.ts';
+import { UnknownOperation } from '../operations/describe.ts';
 import { listOperations } from '../operations/operations.ts';
 import type { OperationSummary } from '../operations/operations.ts';
 import { messageOf } from './blocks.ts';
@@ -23,6 +23,8 @@ export interface BoardOptions {
   readonly channel: Channel;
   /** Address of an operation in the Temporal UI. */
   readonly link: (operation: Pick<OperationSummary, 'id' | 'runId'>) => string | undefined;
+  /** The steps in the record of an ended operation; undefined if it left none. */
+  readonly recordedSteps: (operation: string) => Promise<readonly StepView[] | undefined>;
   readonly onError: (what: string, error: unknown) => void;
   /** How often an operation is looked at: while it works, and while it waits. */
   readonly stepsMs?: { readonly working: number; readonly waiting: number };
@@ -100,8 +102,17 @@ export class Board {
     const { temporal } = this.#options;
     const all = messages.map(async ({ id, runId, operation }): Promise<Followed | undefined> => {
       const handle = temporal.workflow.getHandle(id, runId);
-      const { startTime, closeTime } = await handle.describe();
-      return { id, runId, operation, startedAt: startTime.toISOString(), endedAt: closeTime?.toISOString() };
+      const description = await handle.describe();
+      const said = lastSaid(description);
+      const startedAt = description.startTime.toISOString();
+      return {
+        id,
+        runId,
+        operation,
+        startedAt,
+        endedAt: description.closeTime?.toISOString(),
+        ...(said && { said }),
+      };
     });
     const settled = await Promise.allSettled(all);
     return settled.flatMap((one) => (one.status === 'fulfilled' && one.value ? [one.value] : []));
@@ -112,10 +123,13 @@ export class Board {
     if (message?.ended === true) return;
     const shown = this.#shown.get(one.operation) ?? { askedAt: 0 };
     this.#shown.set(one.operation, shown);
-    const looked = await this.#ask(one, shown);
-    if (looked === undefined || isQuiet(looked.explanation, message)) return;
-    const { channel, slack, channelId, link } = this.#options;
     const ended = one.endedAt !== undefined;
+    const looked = ended ? await this.#readEnded(one, message, shown) : await this.#ask(one, shown);
+    if (looked === undefined || isQuiet(looked.explanation, message)) {
+      if (ended) this.#shown.delete(one.operation);
+      return;
+    }
+    const { channel, slack, channelId, link } = this.#options;
     const about = { operation: one.operation, id: one.id, runId: one.runId, ended: false };
     const drawn = messageOf({ ...one, ...looked, link: link(one) });
     const text = JSON.stringify(drawn);
@@ -144,7 +158,7 @@ export class Board {
    */
   async #ask(one: Followed, shown: Shown): Promise<Standing | undefined> {
     const { temporal, stepsMs = STEPS_MS } = this.#options;
-    if (one.endedAt !== undefined || one.said === undefined) return this.#askEnded(one, shown);
+    if (one.said === undefined) return undefined; // it has not had its first task
     const said = JSON.stringify(one.said);
     const rests = one.said.state === 'waiting' || one.said.state === 'blocked';
     const due = shown.askedAt + (rests ? stepsMs.waiting : stepsMs.working) <= Date.now();
@@ -157,15 +171,25 @@ export class Board {
     return { explanation: shown.look?.explanation ?? one.said, progress: shown.progress };
   }
 
-  async #askEnded({ id, runId }: Followed, shown: Shown): Promise<Standing | undefined> {
-    const { temporal } = this.#options;
-    try {
-      const { explanation } = await explainOperation(temporal, id, runId);
-      return { explanation, progress: (await lastProgressOf(temporal, id, runId)) ?? shown.progress };
-    } catch (error) {
-      if (error instanceof ClientError) return undefined; // it has said nothing yet
+  /** Sends no query: the workers of its version may be gone, and each query would hold up the board until it times out. */
+  async #readEnded(
+    one: Followed,
+    message: Remembered | undefined,
+    shown: Shown,
+  ): Promise<Standing | undefined> {
+    const { temporal, recordedSteps, onError } = this.#options;
+    const explanation = await explainEnded(temporal, one.id, one.runId).catch((error: unknown) => {
+      if (error instanceof UnknownOperation) return undefined;
       throw error;
-    }
+    });
+    if (explanation === undefined || isQuiet(explanation, message)) return undefined;
+    const steps = await recordedSteps(one.operation).catch((error: unknown) => {
+      onError(`Cannot read the record of "${one.operation}"`, error);
+      return undefined;
+    });
+    // A terminated operation has no record yet: it keeps the steps that were seen last.
+    const progress = steps ? { state: explanation.state, startedAt: one.startedAt, steps } : shown.progress;
+    return { explanation, progress };
   }
 }
 

@@ -4,6 +4,7 @@ import type { Receiver } from '@slack/bolt';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { uiLink } from '../../connections/contexts.ts';
 import type { Session } from '../../connections/session.ts';
+import { recordOf } from '../operations/history.ts';
 import type { Sources } from '../requests/sources.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { Board } from './board.ts';
@@ -30,12 +31,22 @@ export interface BotOptions {
   /** Least time between two messages to the channel. */
   readonly spaceMs?: number;
   readonly stepsMs?: BoardOptions['stepsMs'];
+  /** Default: read from the zone store. */
+  readonly recordedSteps?: BoardOptions['recordedSteps'];
 }
 
 const LOOK_MS = 2_000;
 /** A bot that has not brought its messages up to date for so long is not well. */
 const STALE_MS = 120_000;
 export const PATH = '/slack/events';
+
+const stepsInStore =
+  (session: Session): BoardOptions['recordedSteps'] =>
+  async (operation) => {
+    const record = await recordOf(session, operation);
+    if (record instanceof Error) throw record;
+    return record?.steps;
+  };
 
 export class SlackBot {
   readonly #options: BotOptions;
@@ -91,6 +102,7 @@ export class SlackBot {
       botId,
       channel: new Channel(slack, policy.channel, this.#stop.signal, spaceMs),
       link: (run) => uiLink(session.context, run, policy.temporalUi),
+      recordedSteps: this.#options.recordedSteps ?? stepsInStore(session),
       onError: (what, error) =>
         log(`error: ${what}: ${error instanceof Error ? error.message : String(error)}`),
       ...(stepsMs === undefined ? {} : { stepsMs }),

@@ -99,6 +99,26 @@ test('one that was terminated is shown from its record while no worker answers',
   }
 });
 
+test('op show --json of an ended operation keeps its fields when no worker answers', async () => {
+  const run = await toys.start();
+  const result: unknown = await run.handle.result();
+  await leaveRecord(run.id, (await run.handle.describe()).runId.slice(-8), 'done');
+  const show = async (): Promise<Record<string, unknown>> =>
+    JSON.parse((await op('show', run.id, '--json')).stdout);
+  const { steps: _steps, ...served } = await show();
+  assert.deepEqual(served['result'], result);
+  await toys.stopWorker();
+  try {
+    assert.partialDeepStrictEqual(await show(), {
+      ...served,
+      steps: [{ made: 'vpc-1' }],
+      record: { outcome: 'done' },
+    });
+  } finally {
+    await toys.startWorker();
+  }
+});
+
 test('all that is kept is exported, an operation a line', async () => {
   await leaveRecord('make-zone07', 'bbbbbbbb', 'aborted');
   const open = await toys.start({ approval: true });

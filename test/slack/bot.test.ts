@@ -365,6 +365,32 @@ test('what a schedule started is told of only when it needs somebody', async () 
   );
 });
 
+test('ended operations are shown from their memo and record, without a query', async (t) => {
+  await lab.stopBot();
+  const quiet = await lab.toy({ actor: 'schedule:nightly' });
+  const done = await lab.toy();
+  const failed = await lab.toy({ actor: 'schedule:nightly' }, (cloud) =>
+    cloud.fail('role.create role', { type: 'CloudRefused', retryable: false }),
+  );
+  await Promise.all([quiet.handle.result(), done.handle.result(), assert.rejects(failed.handle.result())]);
+  const ids = [quiet, done, failed].map(({ workflowId }) => workflowId);
+  const { client } = lab.frame.env;
+  await eventually(
+    () => client.workflow.count(`WorkflowId IN ('${ids.join("', '")}') AND ExecutionStatus != 'Running'`),
+    ({ count }) => count === ids.length,
+  );
+  const { mock } = t.mock.method(client.workflowService, 'queryWorkflow');
+  await lab.startBot();
+  assert.match(text(await lab.message(done.workflowId, hasEnded)), /\*done\*.*creating VPC/i);
+  const thread = lab.slack.threadOf(await lab.message(failed.workflowId, hasEnded));
+  assert.match(thread.map((line) => line.text).join('\n'), /:x: failed .*CloudRefused/s);
+  const queried = mock.calls.map(({ arguments: [request] }) => request?.execution?.workflowId ?? '');
+  assert.deepEqual(
+    queried.filter((id) => ids.includes(id)),
+    [],
+  );
+});
+
 test('no line that the bot logs holds a secret', () => {
   const all = lab.logged.join('\n');
   for (const secret of [lab.slack.token, lab.slack.signingSecret]) assert.ok(!all.includes(secret));

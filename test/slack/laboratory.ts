@@ -3,6 +3,7 @@ import { SlackBot } from '../../clients/slack/bot.ts';
 import type { StartCommand } from '../../clients/slack/commands.ts';
 import { policySchema } from '../../clients/slack/policy.ts';
 import type { Startable } from '../../clients/requests/request.ts';
+import type { StepView } from '../../domain/explain.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { Frame, eventually } from '../workflows/frame.ts';
 import type { Run } from '../workflows/frame.ts';
@@ -34,6 +35,8 @@ export class Laboratory {
   /** What the plan of `toy make` says. */
   plan = 'a toy zone';
   bot: SlackBot | undefined;
+  /** Their records stand in for the zone store. */
+  readonly #clouds: ToyCloud[] = [];
 
   private constructor(frame: Frame, slack: SlackStandIn) {
     this.frame = frame;
@@ -71,6 +74,7 @@ export class Laboratory {
       commands: [this.#command],
       tool: (name) => Promise.reject(new Error(`no toy needs "${name}"`)),
       log: (line) => this.logged.push(line),
+      recordedSteps: (operation) => Promise.resolve(this.#recordedSteps(operation)),
       lookMs: 100,
       spaceMs: 5,
       stepsMs: { working: 100, waiting: 100 },
@@ -102,6 +106,7 @@ export class Laboratory {
   #request(zone: string): Startable {
     const id = `make-${zone}`;
     const cloud = this.frame.cloudFor(id);
+    this.#clouds.push(cloud);
     cloud.open();
     return {
       id,
@@ -123,7 +128,17 @@ export class Laboratory {
 
   /** Starts a toy operation elsewhere than in Slack. */
   toy(input: Partial<ToyInput> = {}, prepare?: (cloud: ToyCloud) => void): Promise<Run> {
-    return this.frame.start('ToyZone', input, prepare);
+    return this.frame.start('ToyZone', input, (cloud) => {
+      this.#clouds.push(cloud);
+      prepare?.(cloud);
+    });
+  }
+
+  #recordedSteps(operation: string): readonly StepView[] | undefined {
+    const record = this.#clouds
+      .flatMap(({ records }) => records)
+      .findLast((one) => one.operation === operation);
+    return record?.content['steps'] as readonly StepView[] | undefined;
   }
 
   /** The message of an operation, once it is as wanted. */

@@ -1,5 +1,5 @@
 /** Two releases of workers side by side on a real server. */
-import type { WorkflowHandle } from '@temporalio/client';
+import type { WorkflowHandle, WorkflowOptions } from '@temporalio/client';
 import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
@@ -9,6 +9,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
+import type { Diagnosis } from '../../clients/doctor/doctor.ts';
+import { QueueMetrics } from '../../clients/metrics/queues.ts';
+import { explainOperation, lastProgressOf, lookAgain } from '../../clients/operations/explain.ts';
 import { startWorkflow } from '../../clients/requests/start.ts';
 import { canBeQueried, isPolled } from '../../connections/pollers.ts';
 import { deleteOldVersions } from '../../connections/version-changes.ts';
@@ -22,6 +25,25 @@ import { toyBundle } from '../workflows/toy-bundle.ts';
 
 const QUEUE = QUEUES.workflows;
 
+/** What a real operation writes about itself in its first task. */
+const AS_OPERATION = {
+  searchAttributes: { [SEARCH_ATTRIBUTES.operation]: ['ToyOperation'] },
+  memo: {
+    explain: {
+      operation: 'toy',
+      type: 'ToyOperation',
+      actor: 'alice',
+      reason: '',
+      startedAt: '2030-01-01T00:00:00.000Z',
+      state: 'running',
+      headline: 'running',
+      waits: [],
+      decisions: [],
+      youCan: [],
+    },
+  },
+};
+
 interface Release {
   readonly version: string;
   readonly stop: () => Promise<void>;
@@ -31,6 +53,9 @@ suite('releases side by side', () => {
   let env: TestWorkflowEnvironment;
   let old: Release;
   let next: Release;
+  /** An open and an ended operation of the next release. */
+  let stranded: WorkflowHandle;
+  let finished: WorkflowHandle;
   const open = new Set<Release>();
 
   before(async () => {
@@ -74,9 +99,9 @@ suite('releases side by side', () => {
     return started;
   }
 
-  const begin = async (type: string): Promise<WorkflowHandle> => {
+  const begin = async (type: string, options: Partial<WorkflowOptions> = {}): Promise<WorkflowHandle> => {
     const workflowId = `${type}-${crypto.randomUUID()}`;
-    const handle = await env.client.workflow.start(type, { workflowId, taskQueue: QUEUE });
+    const handle = await env.client.workflow.start(type, { ...options, workflowId, taskQueue: QUEUE });
     // It belongs to a version once its first task has ended.
     await eventually(
       async () => (await handle.fetchHistory()).events ?? [],
@@ -102,6 +127,23 @@ suite('releases side by side', () => {
     return Object.fromEntries(versions.map(({ version, state }) => [version, state]));
   }
 
+  /** What `doctor` finds wrong with worker versions. */
+  async function diagnosed(t: TestContext): Promise<string[]> {
+    const { stdout } = await cli(t, 'doctor', '--json');
+    const { checks, shortfalls } = JSON.parse(stdout) as Diagnosis;
+    const found = shortfalls.filter(({ check }) => check === 'worker versions');
+    assert.equal(checks.find(({ check }) => check === 'worker versions')?.passed, found.length === 0);
+    return found.map(({ value, expected }) => `${String(value)}: ${expected}`);
+  }
+  /** The metric `zonewright_task_queue_polled`, by version. */
+  async function polled(): Promise<Readonly<Record<string, number>>> {
+    const metrics = new QueueMetrics(env.client);
+    await metrics.update([]);
+    const [gauge] = await metrics.registry.getMetricsAsJSON();
+    const own = (gauge?.values ?? []).filter(({ labels }) => labels['queue'] === QUEUE);
+    return Object.fromEntries(own.map(({ labels, value }) => [String(labels['version']), value]));
+  }
+
   test('an operation ends on the release that it began with, while new ones begin on the next', async (t) => {
     assert.deepEqual(await states(t), {});
     old = await release('old');
@@ -120,6 +162,11 @@ suite('releases side by side', () => {
     assert.equal(await endOf(keeper), 'new', 'what goes on for ever goes on with each release');
   });
 
+  test('with a worker for each version that needs one, doctor and the metric report nothing', async (t) => {
+    assert.deepEqual(await diagnosed(t), []);
+    assert.equal((await polled())[next.version], 1);
+  });
+
   test('a release whose operations have all ended is drained: its workers may go', async (t) => {
     await eventually(
       () => states(t),
@@ -131,6 +178,9 @@ suite('releases side by side', () => {
 
   test('a release is taken back by promoting the earlier one; a restart changes nothing', async (t) => {
     assert.equal((await workers(t, 'promote', 'nonsense')).code, 2);
+    stranded = await begin('ToyOperation', AS_OPERATION);
+    finished = await begin('ToyOperation', AS_OPERATION);
+    await endOf(finished);
     const lasting = [await begin('ZoneKeeper'), await begin('ZoneWatch')];
     await eventually(
       () => env.client.workflow.count("WorkflowType IN ('ZoneKeeper', 'ZoneWatch')"),
@@ -148,6 +198,35 @@ suite('releases side by side', () => {
     assert.equal(await endOf(await begin('ToyOperation')), 'old');
   });
 
+  test('op list, op explain, doctor and the metric name a version that has open operations and no worker', async (t) => {
+    await next.stop();
+    await eventually(polled, (seen) => seen[next.version] === 0 && seen[old.version] === 1);
+    const advice = `its open operations cannot continue; start a worker of version ${next.version} until it has drained`;
+    const listed = await cli(t, 'op', 'list');
+    assert.ok(listed.stdout.includes(stranded.workflowId), listed.stdout);
+    assert.equal(listed.stderr, `warning: no worker runs version ${next.version}, so ${advice}\n`);
+    const { stdout } = await cli(t, 'op', 'explain', stranded.workflowId);
+    assert.ok(stdout.includes(`${QUEUE} (version ${next.version})`), stdout);
+    assert.deepEqual(await diagnosed(t), [`${next.version}: a running worker: ${advice}`]);
+  });
+
+  test('operations of a version without workers are read without a query', async (t) => {
+    const { mock } = t.mock.method(env.client.workflowService, 'queryWorkflow');
+    const ended = await explainOperation(env.client, finished.workflowId);
+    assert.deepEqual([ended.from, ended.explanation.state, ended.result], ['memo', 'done', 'new']);
+    assert.equal(await lastProgressOf(env.client, finished.workflowId), undefined);
+    assert.equal((await lookAgain(env.client, stranded.workflowId)).explanation?.state, 'running');
+    assert.equal(mock.callCount(), 0);
+    const { code, stdout } = await cli(t, 'op', 'show', finished.workflowId, '--json');
+    assert.equal(code, 0);
+    assert.partialDeepStrictEqual(JSON.parse(stdout), { operation: { state: 'done' }, result: 'new' });
+  });
+
+  test('the open operation finishes when a worker of its version returns', async () => {
+    next = await release('new');
+    assert.equal(await endOf(stranded), 'new');
+  });
+
   test('an operation is listed before its first task, with a warning that no worker runs the current version', async (t) => {
     const ended = await begin('ToyOperation');
     await endOf(ended);
@@ -156,6 +235,9 @@ suite('releases side by side', () => {
       async () => canBeQueried(env.client, await ended.describe()),
       (can) => !can,
     );
+    assert.match((await cli(t, 'op', 'list', '--zone', 'zone07')).stderr, /new operations cannot start/);
+    assert.match((await diagnosed(t)).join(), new RegExp(`^${old.version}: .*new operations cannot start`));
+    assert.equal((await polled())[old.version], 0);
     const input = { zone: 'zone07' };
     await startWorkflow(
       env.client,
