@@ -44,6 +44,43 @@ export function currentInput(workflowType: string, input: unknown): unknown {
   return inline === undefined ? fields : { ...fields, services: inline.digest };
 }
 
+/** One note for each deprecated field that an input has. */
+export function inputNotes(workflowType: string, input: unknown): string[] {
+  return DEPRECATED_FIELDS.filter(({ type = workflowType }) => type === workflowType)
+    .filter(({ path, isOld = isPresent }) => isOld(path.split('.').reduce(fieldOf, input)))
+    .map(({ path, advice }) => `"${path}" in the input of ${workflowType}: ${advice}`);
+}
+
+interface DeprecatedField {
+  /** Default: every operation. */
+  readonly type?: string;
+  readonly path: string;
+  /** Default: any value. */
+  readonly isOld?: (value: unknown) => boolean;
+  readonly advice: string;
+}
+
+const IGNORED = 'it is ignored, so leave it out';
+const DEPRECATED_FIELDS: readonly DeprecatedField[] = [
+  { path: 'under', advice: IGNORED },
+  { type: 'BakeAmi', path: 'content.rootDevice', advice: IGNORED },
+  { type: 'BakeAmi', path: 'content.recipe.test', advice: IGNORED },
+  {
+    type: 'ApplyServices',
+    path: 'services',
+    isOld: isFields,
+    advice: 'pass their hash instead of an object',
+  },
+  {
+    type: 'EtcdBackupRestore',
+    path: 'retention',
+    advice: 'set the zone\'s rules with "etcd backup --keep-…"',
+  },
+];
+
+const isPresent = (value: unknown): boolean => value !== undefined;
+const fieldOf = (value: unknown, name: string): unknown => (isFields(value) ? value[name] : undefined);
+
 /** The bake reads the root device from the source image, and the boot test from the recipe's archive. */
 function currentBakeContent(content: unknown): unknown {
   if (!isFields(content) || !isFields(content['recipe'])) return content;

@@ -1,8 +1,8 @@
 /** The spellings of 0.1.0 do what they did, print a note, and are hidden from help. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { backupsActs } from '../../activities/acts/backups.ts';
@@ -23,7 +23,7 @@ import {
 import { nameRecords } from '../../domain/discovery/names.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { operations } from '../../domain/operations.ts';
-import { currentInput, inlineServices } from '../../domain/operations/deprecated-inputs.ts';
+import { currentInput, inlineServices, inputNotes } from '../../domain/operations/deprecated-inputs.ts';
 import { parse } from '../../domain/parse.ts';
 import { changeRequest, mustChange, type ServiceChange } from '../../domain/services/change.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/services/deprecated.ts';
@@ -187,6 +187,22 @@ suite('workflow inputs', () => {
       parse(operations.NodeJoin.input, currentInput('NodeJoin', { ...inputOf('NodeJoin'), ...more }), 'it');
     assert.deepEqual(read({ under: 'create-zone03' }), read({}));
     assert.throws(() => read({ over: 'create-zone03' }), /over: .* no such key/);
+  });
+
+  test('each deprecated field gives a note, and an input without one gives none', () => {
+    const noted = (type: string, input: unknown): string[] =>
+      inputNotes(type, input).map((note) => /^"(.+?)" in the input of /.exec(note)?.[1] ?? note);
+    assert.deepEqual(noted('NodeJoin', { ...inputOf('NodeJoin'), under: 'create-zone03' }), ['under']);
+    assert.deepEqual(noted('BakeAmi', inputOf('BakeAmi')), ['content.rootDevice', 'content.recipe.test']);
+    assert.deepEqual(noted('ApplyServices', inputOf('ApplyServices')), ['services']);
+    assert.deepEqual(noted('EtcdBackupRestore', inputOf('EtcdBackupRestore')), ['retention']);
+    const folder = join(RELEASES, '0.2.0/inputs');
+    for (const file of readdirSync(folder))
+      assert.deepEqual(
+        noted(basename(file, '.json'), JSON.parse(readFileSync(join(folder, file), 'utf8'))),
+        [],
+      );
+    assert.deepEqual(noted('BakeAmi', null), []);
   });
 
   test('services in the input become their hash, and invalid ones are refused', () => {

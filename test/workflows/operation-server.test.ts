@@ -1,3 +1,4 @@
+import { Runtime } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { Explanation } from '../../domain/explain.ts';
@@ -45,6 +46,23 @@ test('can be found by what it does at the moment', async () => {
   const { searchAttributes } = await run.handle.describe();
   assert.deepEqual(searchAttributes[SEARCH_ATTRIBUTES.zone], ['zone07']);
   assert.deepEqual(searchAttributes[SEARCH_ATTRIBUTES.actor], ['alice']);
+});
+
+test("a deprecated input field is noted once in the worker's log", async (t) => {
+  const { mock } = t.mock.method(Runtime.instance().logger, 'log');
+  const run = await frame.startRaw('ToyZone', {
+    actor: 'alice',
+    environment: 'test',
+    under: 'create-zone03',
+  });
+  await run.handle.result();
+  await explain(run); // replays the history
+  const notes = mock.calls
+    .map((call) => call.arguments.slice(0, 2).join(' '))
+    .filter((line) => line.includes('deprecated'));
+  assert.deepEqual(notes, [
+    'WARN deprecated: "under" in the input of ToyZone: it is ignored, so leave it out',
+  ]);
 });
 
 test('its explanation can be read while no worker answers, and of two answers to it one counts', async () => {

@@ -4,11 +4,12 @@ import {
   CancelledFailure,
   TemporalFailure,
   isCancellation,
+  log,
   workflowInfo,
 } from '@temporalio/workflow';
 import type { z } from 'zod';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
-import { currentInput } from '../../domain/operations/deprecated-inputs.ts';
+import { currentInput, inputNotes } from '../../domain/operations/deprecated-inputs.ts';
 import {
   isSchedule,
   isWatch,
@@ -102,6 +103,8 @@ async function asFailures<T>(body: () => Promise<T>): Promise<T> {
 function parseInput<S extends InputSchema>({ input: schema, startedBy }: OperationRow<S>, raw: unknown) {
   const { workflowType } = workflowInfo();
   const what = `the input of ${workflowType}`;
+  // The worker writes these to its log. The SDK drops them during a replay.
+  for (const note of inputNotes(workflowType, raw)) log.warn(`deprecated: ${note}`);
   try {
     const input = parse(schema, currentInput(workflowType, raw), what);
     refuseOthers(input, startedBy, what);
