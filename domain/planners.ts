@@ -9,6 +9,7 @@ import { planBake } from './image/plan.ts';
 import type { InputOf } from './operations.ts';
 import { outlineOf, planApply } from './services/apply.ts';
 import { changeRequest, mustChange } from './services/change.ts';
+import { planWithPrintedOptions } from './services/deprecated.ts';
 import type { ServicesGround } from './services/ground.ts';
 import type { Running } from './services/record.ts';
 import type { ServicesSpec } from './services/spec.ts';
@@ -17,6 +18,7 @@ import { ofMachine } from './zone/machine-names.ts';
 import { planLabels } from './zone/label.ts';
 import type { UserDataOf } from './zone/machine-steps.ts';
 import { aboutZone, partsOf, type ZoneManifest } from './zone/manifest.ts';
+import { planMigration } from './zone/migrate.ts';
 import { planZone } from './zone/plan.ts';
 import { type RecordSetSeen } from './zone/leading-records.ts';
 import { hostedZoneOf, planPromotion } from './zone/promote.ts';
@@ -62,11 +64,14 @@ export interface PlanMeans {
 /** What runs is known to machines of the zone only: it is looked up before, and given with the input. */
 type RollInput = Pick<
   InputOf<'RollingServiceUpdate'>,
-  'zone' | 'service' | 'spec' | 'options' | 'restart'
+  'zone' | 'service' | 'spec' | 'options' | 'restart' | 'approvedPlan'
 > & {
   readonly running: Running;
 };
-type ApplyInput = Pick<InputOf<'ApplyServices'>, 'zone' | 'services' | 'options' | 'prune' | 'only'> & {
+type ApplyInput = Pick<
+  InputOf<'ApplyServices'>,
+  'zone' | 'services' | 'options' | 'prune' | 'only' | 'approvedPlan'
+> & {
   readonly running: Readonly<Record<string, Running>>;
 };
 
@@ -100,6 +105,9 @@ export const planners = {
     return { ...plan, outline: updateOutline(plan) };
   },
 
+  MigrateZone: async ({ zone, ...request }: InputOf<'MigrateZone'>, { userData, sources }: PlanMeans) =>
+    planMigration(await sources.manifest(zone), request, userData.node),
+
   UpgradeZone: async ({ zone, ...request }: InputOf<'UpgradeZone'>, { userData, sources }: PlanMeans) => {
     const [manifest, ground] = [await sources.manifest(zone), await sources.ground(zone)];
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
@@ -127,12 +135,22 @@ export const planners = {
     return { ...planRestore(await sources.manifest(zone), found, userData.node), seen };
   },
 
-  RollingServiceUpdate: async ({ running, ...wish }: RollInput, { sources }: PlanMeans) =>
-    mustChange(changeRequest(await sources.ground(wish.zone), wish, running)),
+  RollingServiceUpdate: async ({ running, ...wish }: RollInput, { sources }: PlanMeans) => {
+    const ground = await sources.ground(wish.zone);
+    return planWithPrintedOptions(
+      wish,
+      (options) => mustChange(changeRequest(ground, { ...wish, options }, running)),
+      ({ spec }) => [spec],
+    );
+  },
 
   ApplyServices: async ({ zone, services: digest, ...wish }: ApplyInput, { sources }: PlanMeans) => {
     const [ground, services] = [await sources.ground(zone), await sources.services(digest)];
-    const plan = planApply({ ground, services, ...wish });
+    const plan = planWithPrintedOptions(
+      wish,
+      (options) => planApply({ ground, services, ...wish, options }),
+      ({ rolls, adjustments }) => [...rolls, ...adjustments].map(({ spec }) => spec),
+    );
     return { ...plan, outline: outlineOf(plan) };
   },
 } as const;

@@ -246,17 +246,12 @@ const manifest = activeZone().manifest!;
 interface Circumstances {
   readonly hostVolumes?: string[];
   readonly known?: readonly string[];
-  readonly options?: object;
 }
 
-function plan(
-  service: string,
-  described: object,
-  { hostVolumes, known, options = {} }: Circumstances = {},
-): ServiceChange {
+function plan(service: string, described: object, { hostVolumes, known }: Circumstances = {}): ServiceChange {
   const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;
   const ground = groundOf({ ...manifest, spec: { ...manifest.spec, hostVolumes } }, undefined);
-  const wish = { service, spec, options: rollOptionsSchema.parse(options) };
+  const wish = { service, spec, options: rollOptionsSchema.parse({}) };
   return mustChange({ ...changeRequest(ground, wish, undefined), known });
 }
 
@@ -313,14 +308,6 @@ suite('services.yml', () => {
 });
 
 suite('JSON fields', () => {
-  test('a plan prints options.soakSeconds, and those options give the same plan', () => {
-    const service = { containers: [APP] };
-    const { options, hash } = fields.withOldChangeFields(plan('web', service));
-    assert.equal(options.soakSeconds, 10);
-    assert.equal(plan('web', service, { options }).hash, hash);
-    assert.notEqual(plan('web', service, { options: { soakSeconds: 11 } }).hash, hash);
-  });
-
   test('each is derived from the field that replaced it', () => {
     const rules = { last: 1, hourly: 2, daily: 3, weekly: 4 };
     assert.deepEqual(fields.deprecatedScheduleFields({ rules }), { retention: rules });

@@ -1,0 +1,60 @@
+/** A CLI sends the hash of the plan that it showed, and a worker of another release must arrive at the same one. */
+import assert from 'node:assert/strict';
+import { suite, test } from 'node:test';
+import { withOldChangeFields } from '../../clients/terminal/deprecated-fields.ts';
+import { type PlanMeans, planners } from '../../domain/planners.ts';
+import { groundOf } from '../../domain/services/ground.ts';
+import { rollOptionsSchema } from '../../domain/services/roll.ts';
+import { servicesSchema } from '../../domain/services/spec.ts';
+import { activeZone } from '../decisions/zones.ts';
+
+/** Computed by the code of 0.2.0 from the same zone and service. */
+const RELEASED = {
+  withoutSoak: {
+    roll: '975dc6139b9e8eb525958e6386be0d4f8c2c7c310bfa6d844a27ff24106ab5d4',
+    apply: '425c81c205bd6fb1ba85c601260aab25e82dcc2c0e812fe4688f652333ee548f',
+  },
+  withDefaultSoak: {
+    roll: 'fd27abeed49ce9806521b3915cb6aac8957da15e5b888cd7a174e9100b9b7744',
+    apply: '2cba76a7b5ef49bc780a70cc69b93aaf9cd82ec27bb3347d9f7cfc131c453761',
+  },
+};
+
+const services = servicesSchema.parse({ web: { containers: [{ name: 'app', image: 'app:1', port: 80 }] } });
+const ground = groundOf(activeZone().manifest!, {});
+const means = {
+  sources: { ground: async () => ground, services: async () => services },
+} as unknown as PlanMeans;
+
+function planRoll(options: object, approvedPlan?: string) {
+  const wish = { service: 'web', spec: services['web']!, options: rollOptionsSchema.parse(options) };
+  const input = { ...wish, zone: ground.zone, running: { generations: [] }, approvedPlan };
+  return planners.RollingServiceUpdate(input as never, means);
+}
+
+function planApply(options: object, approvedPlan?: string) {
+  const wish = { services: 'digest', options: rollOptionsSchema.parse(options), prune: false };
+  return planners.ApplyServices({ ...wish, zone: ground.zone, running: {}, approvedPlan } as never, means);
+}
+
+const hashes = async (options: object, approved?: { roll: string; apply: string }) => ({
+  roll: (await planRoll(options, approved?.roll)).hash,
+  apply: (await planApply(options, approved?.apply)).hash,
+});
+
+suite('hashes of service plans', () => {
+  test('are those of 0.2.0, also when the default soak time is spelled out', async () => {
+    assert.deepEqual(await hashes({}), RELEASED.withoutSoak);
+    assert.deepEqual(await hashes({ soakSeconds: 10 }), RELEASED.withDefaultSoak);
+    assert.deepEqual(await hashes({ soakSeconds: 10 }, RELEASED.withDefaultSoak), RELEASED.withDefaultSoak);
+  });
+
+  test('the options that a plan prints give the approved plan, and another soak time does not', async () => {
+    const { options } = withOldChangeFields(await planRoll({}));
+    assert.equal(options.soakSeconds, 10);
+    assert.deepEqual(await hashes(options, RELEASED.withoutSoak), RELEASED.withoutSoak);
+    const other = await hashes({ soakSeconds: 11 }, RELEASED.withoutSoak);
+    assert.notEqual(other.roll, RELEASED.withoutSoak.roll);
+    assert.notEqual(other.apply, RELEASED.withoutSoak.apply);
+  });
+});
