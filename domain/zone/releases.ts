@@ -7,6 +7,7 @@ import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../image/plan.ts';
 import { machineKeys, softwareSchema, type Software } from '../machine-config.ts';
 import type { Agents } from '../machines/agent.ts';
 import type { PlanOf } from '../resources/index.ts';
+import { readStored } from '../stored.ts';
 import { borderActivities } from './border-activities.ts';
 import { machineNamed } from './machine-names.ts';
 import { certificatesStep, instanceStep } from './machine-steps.ts';
@@ -175,7 +176,7 @@ async function readReport(
   const key = machineKeys(`${plan.roleId}:${plan.instanceId}`, plan.storePrefix).phase;
   const text = await sources.text({ bucket: plan.bucket, key });
   try {
-    return text === undefined ? undefined : reportSchema.parse(JSON.parse(text)).software;
+    return text === undefined ? undefined : readStored(reportSchema, text, key).software;
   } catch {
     return undefined;
   }
