@@ -99,13 +99,13 @@ async function quotaUses(aws: Aws, place: Place, needs: Needs): Promise<QuotaUse
 }
 
 /**
- * What there is already; nothing for whoever may not see quotas, and is told when AWS refuses.
+ * What is in use. The check is skipped if the user may not read quotas or Service Quotas is down; EC2 still enforces them.
  *
  * @throws {InvalidInput} naming what the account lacks for it
  */
 export async function mustHaveQuota(aws: Aws, place: Place, what: string, needs: Needs): Promise<QuotaUse[]> {
   const uses = await quotaUses(aws, place, needs).catch((error: unknown) => {
-    if ((error as Error).name === 'AccessDeniedException') return [];
+    if (['AccessDeniedException', 'ServiceException'].includes((error as Error).name)) return [];
     throw error;
   });
   const issues = issuesOf(uses);

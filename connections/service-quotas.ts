@@ -56,6 +56,11 @@ async function ask(
   const { headers } = await signer.sign(request);
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   const said = await fetch(url, { method: 'POST', headers, body: request.body, signal });
+  // The body of a server error need not be JSON.
+  if (said.status >= 500)
+    throw Object.assign(new Error(`Service Quotas answered with HTTP ${said.status}`), {
+      name: 'ServiceException',
+    });
   const document: unknown = await said.json();
   if (said.ok) return answer.parse(document).Quota.Value;
   const { __type, message, Message } = refusal.parse(document);
