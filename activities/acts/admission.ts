@@ -89,7 +89,7 @@ async function standingOf(
 }
 
 /**
- * Today's code cannot replay a keeper that 0.1.0 started, so that keeper would admit no operation, not even a scheduled backup.
+ * Today's code cannot replay a keeper that 0.1.0 started, so that keeper would admit no operation.
  * Only 0.1.0 ran the keeper's activities on the queue `aws`. Terminating a keeper loses nothing: the lock is in the zone store.
  */
 async function endIfOfFirstRelease(keeper: WorkflowHandle): Promise<boolean> {

@@ -5,10 +5,12 @@ import {
   mustBeActive,
   newManifest,
   withMade,
+  withMigrated,
   withNeeds,
   withoutMade,
   withState,
   type ManifestEntry,
+  type Migrated,
   type ZoneManifest,
   type ZoneState,
 } from '../../domain/zone/manifest.ts';
@@ -93,15 +95,8 @@ export const manifestActs = (
         change(input, (manifest) => ({ ...manifest, spec, imageId, updatedAt: input.at })),
     ),
 
-    'manifest.migrate': asActivity(
-      'write the manifest',
-      ({ imageId, temporal, ...input }: ManifestChange & Pick<ZoneFacts, 'imageId' | 'temporal'>) =>
-        change(input, (manifest) => ({
-          ...manifest,
-          ...(manifest.facts && { facts: { ...manifest.facts, temporal } }),
-          imageId,
-          updatedAt: input.at,
-        })),
+    'manifest.migrate': asActivity('write the manifest', (input: ManifestChange & Migrated) =>
+      change(input, (manifest) => ({ ...withMigrated(manifest, input), updatedAt: input.at })),
     ),
 
     'manifest.note': asActivity('write the manifest', (input: ManifestNote) =>

@@ -1,6 +1,7 @@
 import { etcdOf } from '../cloud/etcd.ts';
 import type { ZoneAccess } from '../zone-access.ts';
 import { backupActs } from './backup.ts';
+import { bootstrapActs } from './bootstrap.ts';
 import { clusterMadeActs } from './cluster-made.ts';
 import { etcdMemberActs } from './etcd-members.ts';
 import { etcdActs } from './etcd.ts';
@@ -13,6 +14,7 @@ import { serviceActs } from './services.ts';
 /** Acts on what runs in a zone, which its own worker does. */
 export const createZoneActs = ({ kubernetes, etcd, discovery, backups }: ZoneAccess) => ({
   ...backupActs(etcd, backups),
+  ...bootstrapActs(kubernetes),
   ...clusterMadeActs(kubernetes),
   ...etcdActs(etcd),
   ...etcdMemberActs(etcdOf({ kubernetes: etcd, discovery })),

@@ -47,7 +47,7 @@ export function addScheduleCommands(program: Command): void {
 const when = (iso: string | null | undefined): string => iso?.slice(0, 19) ?? '';
 
 async function list(output: Output): Promise<void> {
-  const { listSchedules } = await import('../schedules/read-schedules.ts');
+  const { listSchedules } = await import('../operations/read-schedules.ts');
   const schedules = await withTemporal(({ client }) => listSchedules(client));
   const rows = schedules.map(({ id, type, zone, everyMs, paused, next, recent }) => [
     id,
@@ -62,7 +62,7 @@ async function list(output: Output): Promise<void> {
 }
 
 async function show(output: Output, id: string): Promise<void> {
-  const { showSchedule } = await import('../schedules/read-schedules.ts');
+  const { showSchedule } = await import('../operations/read-schedules.ts');
   const details = await withTemporal(({ client }) => showSchedule(client, id));
   output.result({ format: 'schedule/1', ...details }, detailsText(details));
 }
@@ -112,7 +112,7 @@ async function trigger(output: Output, id: string, options: TriggerOptions): Pro
 
 async function remove(output: Output, id: string, { yes }: { yes?: boolean }): Promise<void> {
   const { removeSchedule } = await import('../schedules/control-schedule.ts');
-  const { showSchedule } = await import('../schedules/read-schedules.ts');
+  const { showSchedule } = await import('../operations/read-schedules.ts');
   const { forgetSchedule } = await import('../schedules/kept-schedules.ts');
   await withTemporal(async ({ client, context }) => {
     const { type, zone, everyMs } = await showSchedule(client, id);

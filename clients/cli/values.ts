@@ -46,7 +46,7 @@ const VALUES: Readonly<Record<string, (given: Given) => Promise<readonly string[
   /** Of operations, also of those that have ended. */
   run: async () => (await operations({ all: true })).map(nameOf),
   schedule: async () => {
-    const { listSchedules } = await import('../schedules/read-schedules.ts');
+    const { listSchedules } = await import('../operations/read-schedules.ts');
     return (await withTemporal(({ client }) => listSchedules(client))).map(({ id }) => id);
   },
 };

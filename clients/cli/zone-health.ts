@@ -64,7 +64,7 @@ async function noAnswer(
   const reason = old
     ? 'its border is too old to report health'
     : "the zone's Temporal worker is not responding";
-  const expected = old ? `a newer border: run "${borderFix(zone, old)}"` : 'a border that is running';
+  const expected = old ? `a newer border: run "${borderFix(zone)}"` : 'a border that is running';
   return new ClientError(EXIT.failed, `Cannot look into ${domain}: ${reason}${running}`, {
     expectation: `${expected}; "zonewright zone show ${zone}" says what can be seen without one`,
   });

@@ -5,6 +5,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { ruleChanges } from '../../domain/zone/amend.ts';
+import { isOlder } from '../../domain/zone/border-activities.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { planMigration, type MigratePlan, type MigrateRequest } from '../../domain/zone/migrate.ts';
 import { imageRelease } from '../../domain/zone/releases.ts';
@@ -14,12 +15,7 @@ import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { mustBeTrusted } from '../temporal-identity.ts';
 import { table } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
-import {
-  hasOldKeeper,
-  oldOperations,
-  oldSchedules,
-  type OldOperation,
-} from '../zones/left-by-old-release.ts';
+import { hasOldKeeper, oldOperations, oldSchedules, type OldOperation } from './left-by-old-release.ts';
 import { machinesOf, machineStates } from '../zones/machines.ts';
 import { imageOf, UNBAKED } from '../zones/prepare.ts';
 import { imageTags } from '../zones/releases.ts';
@@ -84,8 +80,7 @@ async function chooseImage(
   { zone, spec, imageId }: ZoneManifest,
   given: string | undefined,
 ): Promise<Awaited<ReturnType<typeof imageOf>> | undefined> {
-  const tags = (await imageTags(aws, [imageId])).get(imageId) ?? {};
-  if (given === undefined && imageRelease(tags) === RELEASE) return undefined;
+  if (given === undefined && (await releaseOfImage(aws, imageId)) === RELEASE) return undefined;
   // The built-in recipe in place of a custom one would silently drop what that one adds.
   if (given === undefined && spec.image.recipe !== BUILTIN_RECIPE)
     throw new ClientError(
@@ -96,11 +91,20 @@ async function chooseImage(
       },
     );
   const image = given ?? BUILTIN_RECIPE;
-  const read = /^ami-[0-9a-f]+$/.test(image)
+  const isAmi = /^ami-[0-9a-f]+$/.test(image);
+  const release = isAmi ? await releaseOfImage(aws, image) : undefined;
+  if (release !== undefined && isOlder(release, RELEASE))
+    throw new ClientError(EXIT.usage, `Cannot migrate to image "${image}": zonewright ${release} baked it`, {
+      expectation: `an image of ${RELEASE}, or a recipe`,
+    });
+  const read = isAmi
     ? { spec: { ...spec, image: { id: image } } }
     : { spec: { ...spec, image: { recipe: image } }, recipeFolder: resolve(recipeFolderOf(image)) };
   return imageOf(context, aws, read, '--image', { resolveTool: tool, onProgress: progress });
 }
+
+const releaseOfImage = async (aws: AwsClients, imageId: string): Promise<string | undefined> =>
+  imageRelease((await imageTags(aws, [imageId])).get(imageId) ?? {});
 
 /** True if too few directors run for etcd to have a quorum. */
 async function areDirectorsDown(aws: AwsClients, manifest: ZoneManifest): Promise<boolean> {
@@ -148,7 +152,7 @@ const afterDirectorsReturn = (zone: string): string =>
 function changeLines(
   { zone, imageId, facts }: ZoneManifest,
   wanted: MigrateRequest,
-  { authorities, rules, borders, register }: MigratePlan,
+  { authorities, rules, borders, register, bootstrap }: MigratePlan,
   { oldKeeper }: Findings,
 ): string[] {
   const lines: string[] = [];
@@ -165,14 +169,14 @@ function changeLines(
     lines.push(`security group of ${group.owner.role}s:`, ...ruleChanges(group).map((line) => `  ${line}`));
   if (imageId !== wanted.imageId)
     lines.push(
-      `the zone's image becomes ${wanted.imageId}, instead of ${imageId}`,
+      `new image of the zone: ${wanted.imageId}; it was ${imageId}`,
       '  directors and workers keep running; the next "zonewright zone update" replaces them',
     );
   for (const { step } of register) lines.push(`register ${step.split('/')[1]} in service discovery`);
   for (const { remove, inSlot } of borders)
-    lines.push(
-      `replace ${remove.machine} (cannot be undone): the new machine starts ${takenOverText(remove, inSlot)}`,
-    );
+    lines.push(`replace ${remove.machine} (cannot be undone), ${takenOverText(remove, inSlot)}`);
+  if (bootstrap)
+    lines.push('install cluster DNS, which serves the pods of new workers, and the roles of users');
   if (wanted.directorsDown && borders.length > 0)
     lines.push(`The directors are down, so new borders route no requests yet. ${afterDirectorsReturn(zone)}`);
   return lines;

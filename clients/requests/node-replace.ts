@@ -6,6 +6,7 @@ import { readPrices } from '../prices.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { lookAtNode } from '../zones/look.ts';
 import { findMachine, machineStates } from '../zones/machines.ts';
+import { mustHaveBordersFor } from '../zones/releases.ts';
 import { joinedText, joinText, mustBeOffered, mustHaveRoom } from './node-join.ts';
 import { removalText, removedText, type RemoveWish } from './node-remove.ts';
 import { takenOverText } from './update-plan.ts';
@@ -27,6 +28,7 @@ export async function prepareNodeReplace(
   const [manifest, prices] = [await activeZone(zone, context), await readPrices(context.prices)];
   const found = findMachine(manifest, name);
   const { machine, instanceId } = found;
+  await mustHaveBordersFor(context, manifest, { type: 'NodeReplace', machine });
   const plan = planReplace(manifest, { machine, instanceId, force, pool }, nodeUserData);
   const { join, remove, inSlot, hash } = plan;
   const state = await withAws(context, async (aws) => {

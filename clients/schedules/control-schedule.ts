@@ -2,7 +2,7 @@ import { ScheduleOverlapPolicy, type Client } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { storedSchedule, type KeptSchedule } from '../../domain/schedules.ts';
 import { actor } from '../operations/actor.ts';
-import { mustDescribe } from './read-schedules.ts';
+import { mustDescribe } from '../operations/read-schedules.ts';
 
 /**
  * @returns what the zone store is to keep of it

@@ -33,5 +33,5 @@ export function releaseLines(zone: string, releases: readonly MachineRelease[]):
 function tooOld(zone: string, border: MachineRelease): string | undefined {
   const refused = border.role === 'border' ? refusedOperations(border) : [];
   if (refused.length === 0) return undefined;
-  return `${border.machine} is too old for ${refused.join(', ')}: run "${borderFix(zone, border)}"`;
+  return `${border.machine} is too old for ${refused.join(', ')}: run "${borderFix(zone)}"`;
 }

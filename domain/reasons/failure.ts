@@ -62,7 +62,7 @@ export const UNREGISTERED_ACTIVITY = 'NotFoundError';
 function missingOnBorder(message: string): string | undefined {
   const [, activity] = /^Activity function (\S+) is not registered on this Worker/.exec(message) ?? [];
   if (activity === undefined || !message.includes('"etcd.snapshot"')) return undefined;
-  return `the zone's border is too old: it lacks the activity "${activity}". Run "zonewright migrate ZONE" for a zone of 0.1.0, otherwise "zonewright node replace ZONE border-0 --image"`;
+  return `the zone's border is too old: it lacks the activity "${activity}". Run "zonewright migrate ZONE"`;
 }
 
 /** What the attempt before said, where the deadline has ended one that was at work. The SDK gives a time-out no `cause`. */

@@ -73,7 +73,7 @@ export function mustBeKnown(
   known: readonly string[] | undefined,
 ): void {
   if (known === undefined) return;
-  const expected = `nothing: the border of ${zone} has an earlier image, which does not know this. Leave it out, or give each border a new image: "zonewright node replace ${zone} border-0 --image" ("zonewright migrate ${zone}" for a zone of 0.1.0)`;
+  const expected = `nothing: the border of ${zone} has an earlier image, which does not know this. Leave it out, or give the borders a new image with "zonewright migrate ${zone}"`;
   const issues = laterAttributes()
     .filter((path) => !known.includes(path))
     .flatMap((path) => givenAt(spec, path.split('.'), service))

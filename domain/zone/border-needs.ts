@@ -38,7 +38,8 @@ export const BORDER_NEEDS: Readonly<Partial<Record<OperationType, BorderNeeds>>>
   UpdateZone: { fenced: true, activities: [...REMOVING, ...handlers('node-labels'), 'node.labels'] },
   // Everything else happens in the new zone.
   UpgradeZone: { optional: ['cluster.made'] },
-  MigrateZone: REPLACING_BORDER,
+  // It installs cluster DNS through a border that it has replaced.
+  MigrateZone: { optional: [...(REPLACING_BORDER.optional ?? []), 'cluster.bootstrap'] },
   NodeJoin: { fenced: true },
   NodeRemove: { fenced: true, activities: REMOVING },
   NodeReplace: { fenced: true, activities: [...REMOVING, 'cluster.watch'] },
@@ -63,14 +64,7 @@ export function borderNeeds({ type, machine = '' }: OperationOn): BorderNeeds {
 }
 
 /** The command that gives a zone a border of this release. */
-export function borderFix(
-  zone: string,
-  { machine, release }: Pick<MachineRelease, 'machine' | 'release'>,
-): string {
-  return release === '0.1.0'
-    ? `zonewright migrate ${zone}`
-    : `zonewright node replace ${zone} ${machine} --image`;
-}
+export const borderFix = (zone: string): string => `zonewright migrate ${zone}`;
 
 /** Why a border cannot serve these needs, or `undefined` if it can. */
 function shortcoming(border: MachineRelease, { activities = [], fenced }: BorderNeeds): string | undefined {
@@ -111,7 +105,7 @@ export async function mustBeServed(
     const { machine, release } = border;
     throw new ZonewrightError(
       'Conflict',
-      `Cannot run ${operation.type} on zone "${zone}": ${machine} runs zonewright ${release}, which ${problem}. Run "${borderFix(zone, border)}" first`,
+      `Cannot run ${operation.type} on zone "${zone}": ${machine} runs zonewright ${release}, which ${problem}. Run "${borderFix(zone)}" first`,
       { details: { zone, machine, release } },
     );
   }

@@ -47,6 +47,8 @@ export const zoneManifestSchema = z.object({
   spec: existingZoneSpecSchema,
   /** What the plan was made from besides the specification; zones that an early version made have none. */
   facts: zoneFactsSchema.optional(),
+  /** Set by `zonewright migrate` once it has installed what the directors of 0.1.0 did not. */
+  bootstrapped: z.literal(true).optional(),
   /** Hash of the plan that was approved. */
   plan: z.string(),
   state: z.enum(ZONE_STATES),
@@ -109,6 +111,19 @@ export function withoutMade(manifest: ZoneManifest, steps: readonly string[], at
   const needs = Object.fromEntries(Object.entries(manifest.needs).filter(([step]) => !gone.has(step)));
   return { ...manifest, made: manifest.made.filter(({ step }) => !gone.has(step)), needs, updatedAt: at };
 }
+
+/** What a migration records. */
+export type Migrated = Pick<ZoneFacts, 'imageId' | 'temporal'> & Pick<ZoneManifest, 'bootstrapped'>;
+
+export const withMigrated = (
+  manifest: ZoneManifest,
+  { imageId, temporal, bootstrapped }: Migrated,
+): ZoneManifest => ({
+  ...manifest,
+  ...(manifest.facts && { facts: { ...manifest.facts, temporal } }),
+  ...(bootstrapped && { bootstrapped }),
+  imageId,
+});
 
 /** Names of the machines that a manifest lists, complete or half made: `worker-0`, in order. */
 export const machineNames = ({ made }: Pick<ZoneManifest, 'made'>): string[] =>

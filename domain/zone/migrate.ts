@@ -8,6 +8,7 @@ import type { ZoneFacts } from './facts.ts';
 import { layOut } from './layout.ts';
 import type { UserDataOf } from './machine-steps.ts';
 import { mustBeActive, refsOf, type ManifestEntry, type ZoneManifest } from './manifest.ts';
+import { releaseInManifest } from './releases.ts';
 import { securityGroupSteps } from './security-groups.ts';
 import { tagged } from './tagged-steps.ts';
 import { borderReplacements, type SlotMove } from './update-core.ts';
@@ -34,6 +35,8 @@ export interface MigratePlan {
   readonly borders: readonly SlotMove[];
   /** Borders that were replaced while the directors were down, and stay. */
   readonly register: readonly ManifestEntry[];
+  /** Present if cluster DNS and the roles of users are still to be installed. */
+  readonly bootstrap?: { readonly dnsIp: string } | undefined;
   readonly hash: string;
 }
 
@@ -68,10 +71,39 @@ export function planMigration(
   const register = directorsDown
     ? []
     : made.filter((entry) => awaitsRegistration(entry) && !replaced.includes(entry.step));
+  const bootstrap =
+    !directorsDown && lacksBootstrap(manifest) ? { dnsIp: layout.addresses.dnsServiceIp } : undefined;
   const moves = borders.map(({ join, remove }) => [join.hash, remove.hash]);
-  const migrate = { authorities, rules, moves, register, imageId, temporal, schedules, directorsDown };
-  return { zone, domain, authorities, rules, borders, register, hash: sha256Hex(canonicalJson({ migrate })) };
+  const migrate = {
+    authorities,
+    rules,
+    moves,
+    register,
+    bootstrap,
+    imageId,
+    temporal,
+    schedules,
+    directorsDown,
+  };
+  return {
+    zone,
+    domain,
+    authorities,
+    rules,
+    borders,
+    register,
+    bootstrap,
+    hash: sha256Hex(canonicalJson({ migrate })),
+  };
 }
+
+/** A director of a later release installs these when it first boots. */
+const lacksBootstrap = ({ made, bootstrapped }: ZoneManifest): boolean =>
+  bootstrapped === undefined &&
+  made.some(
+    (entry) =>
+      entry.kind === 'instance' && entry.owner.role === 'director' && releaseInManifest(entry) === '0.1.0',
+  );
 
 /** The entry names the new machine, and under `former` the replaced ones that discovery may still list. */
 const awaitsRegistration = ({ kind, former }: ManifestEntry): boolean =>

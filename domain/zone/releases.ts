@@ -158,7 +158,7 @@ function runsOn(role: string, agent: string): boolean {
  * For a machine with neither a report nor image tags. Machines report since 0.3.0, so it is older. Only 0.1.0 recorded
  * user data inline with neither its version nor a root volume, and no later release can boot an image of 0.1.0.
  */
-function releaseInManifest({ owner, plan }: ManifestEntry): string {
+export function releaseInManifest({ owner, plan }: ManifestEntry): string {
   const { root, userData } = (plan ?? {}) as Partial<PlanOf<'instance'>>;
   const isFirstRelease = owner.version === undefined && root === undefined && typeof userData === 'string';
   return isFirstRelease ? '0.1.0' : '0.2.0';

@@ -10,6 +10,7 @@ import {
   partsOf,
   refsOf,
   withMade,
+  withMigrated,
   withNeeds,
   withoutMade,
   withState,
@@ -62,12 +63,8 @@ export const zoneStore: Pick<Answers, OfManifest> = {
   },
   'manifest.specify': ({ spec, imageId, operation }, world) =>
     change(world, operation, (manifest) => ({ ...manifest, spec, imageId })),
-  'manifest.migrate': ({ imageId, temporal, operation }, world) =>
-    change(world, operation, (manifest) => ({
-      ...manifest,
-      imageId,
-      facts: manifest.facts && { ...manifest.facts, temporal },
-    })),
+  'manifest.migrate': (input, world) =>
+    change(world, input.operation, (manifest) => withMigrated(manifest, input)),
   'manifest.note': ({ made, needs = {}, state, operation, at }, world) =>
     change(world, operation, (manifest) => {
       const noted = made.reduce((all, entry) => withMade(all, entry, at), withNeeds(manifest, needs));

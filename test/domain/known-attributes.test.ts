@@ -33,8 +33,7 @@ test('a border that says nothing is asked for nothing that came later', () => {
     missing: /missing\.strategy\.max_unavailable: "10%"/,
     gate: /gate\.strategy\.gate\.query: "errors"/,
     port: /port\.containers\[0\]\.host_port: 8125/,
-    leader:
-      /leader\.service_credentials\[0\]\.coordination: true.*"zonewright node replace zone03 border-0 --image".*"zonewright migrate zone03"/,
+    leader: /leader\.service_credentials\[0\]\.coordination: true.*"zonewright migrate zone03"/,
   };
   for (const [service, message] of Object.entries(refused))
     assert.throws(() => plan(service as keyof typeof SERVICES, []), message);

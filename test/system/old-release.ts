@@ -42,6 +42,12 @@ const PACE = {
   ZONEWRIGHT_POLL_MS: '500',
 };
 
+/** In S3 a bucket belongs to an account, which today's CLI checks. The S3 server of 0.1.0's sandbox names an access key. */
+const SET_BUCKET_OWNER = `
+import json, os, sys
+acl = json.loads(os.getxattr(sys.argv[1], 'user.acl'))
+os.setxattr(sys.argv[1], 'user.acl', json.dumps({**acl, 'Owner': sys.argv[2]}).encode())`;
+
 type Variables = Readonly<Record<string, string>>;
 
 /** The CLI of one checkout, without a terminal. */
@@ -121,8 +127,14 @@ export class OldRelease {
   async up(): Promise<void> {
     await this.down();
     await this.oldCli.good('sandbox', 'up');
-    if (!existsSync(sandboxContextFile(this.home)))
-      writePrivate(sandboxContextFile(this.home), firstReleaseContext(this.state));
+    if (existsSync(sandboxContextFile(this.home))) return;
+    writePrivate(sandboxContextFile(this.home), firstReleaseContext(this.state));
+    await run('python3', [
+      '-c',
+      SET_BUCKET_OWNER,
+      join(this.home, 's3', this.state.bucket),
+      this.state.accountId,
+    ]);
   }
 
   /** Also ends the processes of today's code. Baked images stay. */

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import type { OldOperation } from '../../clients/zones/left-by-old-release.ts';
+import type { OldOperation } from '../../clients/requests/left-by-old-release.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { type LoadReport, startLoad } from '../../sandbox/load/load.ts';
@@ -39,6 +39,16 @@ function servicesFile(version: string, image = 'zonewright.dev/busybox:1'): stri
   return path;
 }
 
+/** The built-in recipe, with the marker of a machine without internet access, which the source image of 0.1.0's sandbox lacks. */
+function recipe(name: string): string {
+  const folder = join(release.home, `recipe-${name}`);
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, 'marker'), 'debian\n');
+  const files = [{ to: '/etc/zonewright/profile.d/container-runtime', path: 'marker' }];
+  writeFileSync(join(folder, 'recipe.yaml'), JSON.stringify({ name, extends: 'builtin:zone', files }));
+  return folder;
+}
+
 const roll = (file: string): string[] => [
   'service',
   'roll',
@@ -58,7 +68,8 @@ async function machine(name: string): Promise<Machine> {
 }
 
 const migrate = async (...flags: string[]): Promise<MigrateZoneResult> =>
-  (await newCli.json<{ result: MigrateZoneResult }>('migrate', ZONE, '--yes', ...flags)).result;
+  (await newCli.json<{ result: MigrateZoneResult }>('migrate', ZONE, '--yes', '--wait', '8m', ...flags))
+    .result;
 
 const questionOf = async (cli: typeof oldCli, id: string): Promise<string | undefined> =>
   (await cli.json<{ explanation: { question?: { id: string } } }>('op', 'explain', id)).explanation.question
@@ -122,11 +133,11 @@ suite('a zone of 0.1.0 under the current control plane', () => {
   });
 
   test('the plan names the old keeper, the missing CAs, the schedule, the border and the open roll', async () => {
-    const { stdout } = await newCli.good('migrate', ZONE, '--image', 'builtin:zone', '--plan');
+    const { stdout } = await newCli.good('migrate', ZONE, '--image', recipe('first'), '--plan');
     for (const line of [/ZoneKeeper/, /pki\/ssh-hosts, pki\/ssh-people, pki\/services/, /replace border-0/])
       assert.match(stdout, line);
     type Planned = { schedules: string[]; oldOperations: OldOperation[] };
-    const plan = await newCli.json<Planned>('migrate', ZONE, '--image', 'builtin:zone', '--plan');
+    const plan = await newCli.json<Planned>('migrate', ZONE, '--image', recipe('first'), '--plan');
     assert.deepEqual([plan.schedules, plan.oldOperations.map(({ id }) => id)], [[SCHEDULE], [ROLL]]);
     const client = await connectTemporal(loadContext('sandbox'));
     await client.workflow.getHandle(ROLL).terminate();
@@ -141,7 +152,7 @@ suite('a zone of 0.1.0 under the current control plane', () => {
   test('the migration replaces only the border, and leaves nothing for a second one', async (t) => {
     const ids = async () => [...(await machinesOf(ZONE))].map(([name, { id }]) => `${name} ${id}`);
     const former = await ids();
-    assert.deepEqual(await migrate('--image', 'builtin:zone'), {
+    assert.deepEqual(await migrate('--image', recipe('first')), {
       zone: ZONE,
       authorities: ['pki/ssh-hosts', 'pki/ssh-people', 'pki/services'],
       schedules: [SCHEDULE],
@@ -157,8 +168,8 @@ suite('a zone of 0.1.0 under the current control plane', () => {
   test("the schedule's retention has become the zone's", async () => {
     type Listed = { retention: { rules: { weekly: number } } };
     assert.equal((await newCli.json<Listed>('etcd', 'backups', ZONE)).retention.rules.weekly, 52);
-    const { schedule } = await newCli.json<{ schedule: { input: object } }>('schedule', 'show', SCHEDULE);
-    assert.ok(!('retention' in schedule.input));
+    const { input } = await newCli.json<{ input: object }>('schedule', 'show', SCHEDULE);
+    assert.ok(!('retention' in input));
   });
 
   test('a roll loses no request', async (t) => {
@@ -189,12 +200,9 @@ suite('a zone of 0.1.0 under the current control plane', () => {
   });
 
   test('the border gets another image while the director is dead', async () => {
-    const recipe = join(release.home, 'recipe');
-    mkdirSync(recipe, { recursive: true });
-    writeFileSync(join(recipe, 'recipe.yaml'), 'name: renamed\nextends: builtin:zone\n');
     const { id } = await machine('border-0');
     await powerCut(await machine('director-0'));
-    assert.deepEqual((await migrate('--image', recipe)).borders, ['border-0']);
+    assert.deepEqual((await migrate('--image', recipe('second'))).borders, ['border-0']);
     assert.notEqual((await machine('border-0')).id, id);
   });
 

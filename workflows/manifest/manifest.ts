@@ -1,8 +1,12 @@
 import { patched } from '@temporalio/workflow';
 import type { InputOf } from '../../domain/operations.ts';
 import { dependenciesOf, type PlannedStep } from '../../domain/plan.ts';
-import type { ZoneFacts } from '../../domain/zone/facts.ts';
-import { manifestKey, type ManifestEntry, type ZoneState } from '../../domain/zone/manifest.ts';
+import {
+  manifestKey,
+  type ManifestEntry,
+  type Migrated,
+  type ZoneState,
+} from '../../domain/zone/manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec.ts';
 import type { FailedEnd, Operation } from '../frame/operation.ts';
 import { madeBefore, type Begun, type Ledger, type Made } from '../frame/steps.ts';
@@ -21,7 +25,7 @@ export interface ZoneParts extends Ledger {
   /** Says what the zone is to be from now on. */
   specify(spec: ZoneSpec, imageId: string): Promise<void>;
   /** Records the image of later machines, and how later borders reach Temporal. */
-  migrate(imageId: string, temporal: ZoneFacts['temporal']): Promise<void>;
+  migrate(migrated: Migrated): Promise<void>;
   /** Forgets parts that are gone. */
   forget(steps: readonly string[]): Promise<void>;
 }
@@ -92,8 +96,8 @@ export function zoneParts(
     },
     specify: (spec, imageId) =>
       operation.act('manifest.specify', { ...change(), spec, imageId }, 'writing what the zone is to be'),
-    migrate: (imageId, temporal) =>
-      operation.act('manifest.migrate', { ...change(), imageId, temporal }, 'recording the new image'),
+    migrate: (migrated) =>
+      operation.act('manifest.migrate', { ...change(), ...migrated }, 'recording the migration'),
     forget: async (gone) => {
       await flush();
       await forget(gone);

@@ -5,6 +5,7 @@
  * 2. Rewrite the zone's schedules.
  * 3. Record the new image and the address of Temporal in the manifest, and update the security groups.
  * 4. Replace the borders, one at a time.
+ * 5. Install cluster DNS through a new border.
  */
 import { operations } from '../../domain/operations.ts';
 import { approve } from '../frame/approval.ts';
@@ -37,13 +38,19 @@ export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
     await operation.pastReturn('the zone has the settings of this release', async () => {
       await manifest.written();
       for (const id of schedules) await operation.act('schedule.migrate', { id }, `rewriting schedule ${id}`);
-      await manifest.migrate(imageId, temporal);
+      await manifest.migrate({ imageId, temporal });
       for (const rules of plan.rules)
         await amendPart(operation, manifest, rules, `updating security group ${rules.owner.role}`);
       for (const entry of plan.register) await registerBorder(operation, manifest, input, entry);
     });
     for (const border of plan.borders)
       await replaceInSlot(operation, input, border, await lookAtMachine(operation, input, border.remove));
+    const { bootstrap } = plan;
+    if (bootstrap !== undefined)
+      await operation.pastReturn('cluster DNS is installed', async () => {
+        await operation.act('cluster.bootstrap', bootstrap, 'installing cluster DNS', zone);
+        await manifest.migrate({ imageId, temporal, bootstrapped: true });
+      });
     return {
       zone,
       authorities: plan.authorities.map(({ step }) => step),

@@ -5,7 +5,7 @@ import { readText } from '../../connections/zone-store.ts';
 import { keeperId } from '../../domain/keeper/leases.ts';
 import { scheduleKey } from '../../domain/schedules.ts';
 import { listOperations } from '../operations/operations.ts';
-import { listSchedules, showSchedule } from '../schedules/read-schedules.ts';
+import { listSchedules, showSchedule } from '../operations/read-schedules.ts';
 
 /** An operation whose history today's workers cannot replay. */
 export interface OldOperation {
