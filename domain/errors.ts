@@ -61,6 +61,8 @@ export interface InputIssue {
   /** Where, e.g. `examples/zone.yaml: workers[0].count`. */
   readonly path: string;
   readonly value: unknown;
+  /** The value as the user typed it, where parsing changed it (`1.30` is read as 1.3). Messages show this instead of `value`. */
+  readonly source?: string;
   /** What would have been right, e.g. `a whole number from 1 to 100`. */
   readonly expected: string;
 }
@@ -90,8 +92,8 @@ const LONGEST_MESSAGE = 2_000;
 
 function messageOf(what: string, issues: readonly InputIssue[]): string {
   let message = `Cannot use ${cut(what, 300)}`;
-  for (const [at, { path, value, expected }] of issues.entries()) {
-    const line = `\n  ${cut(path, 200)}: ${cut(show(value), 200)} — expected ${cut(expected, 800)}`;
+  for (const [at, { path, value, source, expected }] of issues.entries()) {
+    const line = `\n  ${cut(path, 200)}: ${cut(source ?? show(value), 200)} — expected ${cut(expected, 800)}`;
     if (message.length + line.length > LONGEST_MESSAGE - 30)
       return `${message}\n  … and ${issues.length - at} more`;
     message += line;
