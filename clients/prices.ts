@@ -13,5 +13,5 @@ const OURS = join(import.meta.dirname, 'prices.yaml');
  * @throws {InvalidInput} naming the file and what is wrong in it
  */
 export async function readPrices(path = OURS): Promise<PriceList> {
-  return parse(priceListSchema, await readYamlFile(path, 'the price list'), path);
+  return parse(priceListSchema, await readYamlFile(path, 'the price list', priceListSchema), path);
 }

@@ -13,6 +13,7 @@ import { parse } from '../domain/parse.ts';
 import { parseYaml } from '../domain/yaml.ts';
 import { noteDeprecated } from './deprecation.ts';
 import { ClientError, EXIT } from './errors.ts';
+import { readLimited } from './read-limited.ts';
 
 export interface ZonewrightContext extends ContextFile {
   readonly name: string;
@@ -111,7 +112,7 @@ function fileContext(name: string): ZonewrightContext {
 
 function readContext(name: string, path: string): ZonewrightContext {
   const where = `context "${name}" (${path})`;
-  const context = parse(contextSchema, parseYaml(readFileSync(path), where), where);
+  const context = parse(contextSchema, parseYaml(readLimited(path), where, contextSchema), where);
   for (const note of contextNotes(name, context.temporal)) noteDeprecated(note);
   return { name, ...context };
 }

@@ -1,32 +1,30 @@
+/** What a schema expects at a place in a document. */
 import type { z } from 'zod';
 
+type Schema = z.core.$ZodType;
 type AnySchema = z.core.$ZodTypes;
 
 /** The keys that a schema knows at a path; several schemas of a union are taken together. */
-export function knownKeys(schema: z.core.$ZodType, path: readonly PropertyKey[]): string[] {
-  const at = path.reduce<AnySchema[]>(
-    (schemas, key) => schemas.flatMap((each) => inside(each, key)),
-    unwrapped(schema as AnySchema),
-  );
-  return [...new Set(at.flatMap((each) => (each._zod.def.type === 'object' ? shapeKeys(each) : [])))];
+export function knownKeys(schema: Schema, path: readonly PropertyKey[]): string[] {
+  const at = path.reduce<Schema[]>(schemasAt, [schema]).flatMap(alternatives);
+  return [
+    ...new Set(at.flatMap(({ _zod: { def } }) => (def.type === 'object' ? Object.keys(def.shape) : []))),
+  ];
 }
 
-const shapeKeys = (schema: AnySchema): string[] =>
-  schema._zod.def.type === 'object' ? Object.keys(schema._zod.def.shape) : [];
+/** The schemas of a field, of a record's value or, for a number, of a list's entry. */
+export const schemasAt = (schemas: readonly Schema[], key: PropertyKey): Schema[] =>
+  schemas.flatMap(alternatives).flatMap(({ _zod: { def } }) => {
+    if (typeof key === 'number') return def.type === 'array' ? [def.element] : [];
+    if (def.type === 'record') return [def.valueType];
+    return def.type === 'object' && Object.hasOwn(def.shape, key) ? (def.shape[String(key)] ?? []) : [];
+  });
 
-function inside(schema: AnySchema, key: PropertyKey): AnySchema[] {
-  const { def } = schema._zod;
-  if (def.type === 'array') return unwrapped(def.element as AnySchema);
-  if (def.type === 'record') return unwrapped(def.valueType as AnySchema);
-  const child = def.type === 'object' ? def.shape[String(key)] : undefined;
-  return child ? unwrapped(child as AnySchema) : [];
-}
-
-/** What a schema is behind `optional`, `default` and the like. */
-function unwrapped(schema: AnySchema): AnySchema[] {
-  const { def } = schema._zod;
-  if (def.type === 'union') return def.options.flatMap((option) => unwrapped(option as AnySchema));
-  if (def.type === 'pipe') return unwrapped(def.in as AnySchema);
-  if ('innerType' in def) return unwrapped(def.innerType as AnySchema);
-  return [schema];
+/** What a schema is behind `optional`, `default` and the like; of a union, each of its options. */
+export function alternatives(schema: Schema): AnySchema[] {
+  const { def } = (schema as AnySchema)._zod;
+  if (def.type === 'union') return def.options.flatMap(alternatives);
+  if (def.type === 'pipe') return alternatives(def.in._zod.def.type === 'transform' ? def.out : def.in);
+  if ('innerType' in def) return alternatives(def.innerType);
+  return [schema as AnySchema];
 }

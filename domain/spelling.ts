@@ -24,3 +24,12 @@ function editDistance(a: string, b: string): number {
   }
   return row[b.length]!;
 }
+
+/** Names the first character that looks like a space or like nothing, as text copied from a web page has them. */
+export function invisibleCharacterIn(text: string): string | undefined {
+  const [found] = /[\u00A0\u2000-\u200B\u202F\u205F\u2060\u3000]/.exec(text) ?? [];
+  if (found === undefined) return undefined;
+  const code = `U+${found.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
+  const name = '\u00A0\u202F'.includes(found) ? 'a no-break space' : 'an invisible character';
+  return `${name} (${code}), which YAML does not take for a space: retype it`;
+}

@@ -1,7 +1,14 @@
-/** Reads what people write as YAML or JSON, the same way wherever they write it. */
-import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, visit } from 'yaml';
-import type { Alias, Document, Node, Pair } from 'yaml';
+/** Reads what users write as YAML or JSON, the same way in every file, and in time that grows linearly with its size. */
+import { Composer, CST, isAlias, isMap, isScalar, isSeq, Lexer, Parser } from 'yaml';
+import type { Document, Node, Pair, YAMLMap } from 'yaml';
+import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from './errors.ts';
+import { schemasAt } from './known-keys.ts';
+import { LIMITS, WITHIN } from './limits.ts';
+import { invisibleCharacterIn } from './spelling.ts';
+import { fieldFor, scalarFor } from './written-forms.ts';
+
+type Schema = z.core.$ZodType;
 
 /** Something that cannot be read, and where it begins in the text. */
 interface Problem {
@@ -9,42 +16,53 @@ interface Problem {
   readonly expected: string;
 }
 
+type Refuse = (problems: readonly Problem[]) => InvalidInput;
+
 /**
- * What a text or the bytes of a file hold, unchecked: YAML 1.2, so that "no" is text, with the merge keys of 1.1, which people use. What the
- * parser only warns of is refused, too: it would be read otherwise than it was meant.
+ * What a text or the bytes of a file hold, unchecked: YAML 1.2, so that "no" is text, with the merge keys of 1.1. What the
+ * parser only warns of is refused too, because it would not be read as it was meant.
  *
  * @param where how to name the text in messages, e.g. its file
- * @throws {InvalidInput} naming every line that cannot be read
+ * @param schema what the result will be checked with. It decides whether `0022` is text or a number, and the other forms of
+ * `written-forms.ts`.
+ * @throws {InvalidInput} naming every line that cannot be read, or the limit that the text passes
  */
-export function parseYaml(source: string | Uint8Array, where: string): unknown {
-  const written = typeof source === 'string' ? source : decoded(source, where);
-  // A line may end as on a Mac of old, says YAML, and not the parser.
-  const text = written.replaceAll(/\r(?!\n)/g, '\n');
-  const lines = new LineCounter();
-  const document = parseDocument(text, {
-    lineCounter: lines,
-    merge: true,
-    prettyErrors: false,
-    resolveKnownTags: false,
-  });
-  const problems = [
-    ...[...document.errors, ...document.warnings].map(({ code, message, pos }) => ({
-      at: pos[0],
-      expected: EXPECTED[code] ?? `YAML (${message})`,
-    })),
-    ...misused(document),
-  ];
-  if (problems.length > 0) throw new InvalidInput(where, issuesOf(problems, text, lines));
-  try {
-    return document.toJS() as unknown;
-  } catch (cause) {
-    // What is left: a few lines that stand for more than any machine holds.
-    const expected = 'YAML whose aliases do not multiply';
-    throw new InvalidInput(where, [{ path: '(whole)', value: text, expected }], { cause });
-  }
+export function parseYaml(source: string | Uint8Array, where: string, schema?: Schema): unknown {
+  return read(source, where, schema, 1)[0] ?? null;
 }
 
-/** By its first bytes: Windows says so of text that it saves as UTF-16. */
+/** The same for a file of several documents. Empty documents are left out. */
+export function parseYamlDocuments(source: string | Uint8Array, where: string, schema?: Schema): unknown[] {
+  return read(source, where, schema, Infinity);
+}
+
+function read(
+  source: string | Uint8Array,
+  where: string,
+  schema: Schema | undefined,
+  most: number,
+): unknown[] {
+  if (source.length > LIMITS.fileBytes)
+    throw new InvalidInput(where, [{ path: 'file', value: where, expected: WITHIN.fileBytes }]);
+  // YAML allows a lone carriage return as a line end; the parser does not.
+  const text = (typeof source === 'string' ? source : decoded(source, where)).replaceAll(/\r(?!\n)/g, '\n');
+  const refuse: Refuse = (problems) => new InvalidInput(where, issuesOf(problems, text));
+  // The library's own check for repeated keys is quadratic, and so is its resolution of aliases.
+  const composer = new Composer({ merge: true, resolveKnownTags: false, uniqueKeys: false });
+  const all = [...composer.compose(tokensOf(text, refuse), true, text.length)];
+  const documents = all.filter((document) => !isEmpty(document));
+  const tree = new Tree(refuse, schema !== undefined);
+  for (const { contents } of documents) tree.add(contents);
+  const problems = [
+    ...all.flatMap(syntaxProblems),
+    ...documents.slice(most, most + 1).map(({ range }) => ({ at: range[0], expected: ONE_DOCUMENT })),
+    ...tree.problems,
+  ];
+  if (problems.length > 0) throw refuse(problems);
+  return documents.map(({ contents }) => tree.value(contents, schema === undefined ? [] : [schema]));
+}
+
+/** By its first bytes: Windows marks text that it saves as UTF-16. */
 const encodingOf = ([first, second]: Uint8Array): string =>
   first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
 
@@ -60,67 +78,216 @@ function decoded(bytes: Uint8Array, where: string): string {
   }
 }
 
+/** Lexemes that are part of another token, or of which there is at most one beside each token. */
+const UNCOUNTED = new Set<string | null>(['scalar', 'space', 'doc-mode']);
+
+/** Parses one lexeme at a time, so that it stops at a limit before it has used the memory for the rest. */
+function tokensOf(text: string, refuse: Refuse): CST.Token[] {
+  const parser = new Parser();
+  const tokens: CST.Token[] = [];
+  let count = 0;
+  for (const lexeme of new Lexer().lex(text)) {
+    const at = parser.offset;
+    const type = CST.tokenType(lexeme);
+    if (!UNCOUNTED.has(type) && ++count > LIMITS.tokens) throw refuse([{ at, expected: WITHIN.tokens }]);
+    if (lexeme.length > LIMITS.textLength && type !== 'comment')
+      throw refuse([{ at, expected: WITHIN.textLength }]);
+    for (const token of parser.next(lexeme)) tokens.push(token);
+    // The stack also holds the document and a scalar, and a list may have an unfinished entry. `Tree` checks both exactly.
+    if (parser.stack.length > LIMITS.nesting + 2) throw refuse([{ at, expected: WITHIN.nesting }]);
+    const open = parser.stack.at(-1);
+    if (CST.isCollection(open) && open.items.length > LIMITS.entries + 1)
+      throw refuse([{ at: open.offset, expected: WITHIN.entries }]);
+  }
+  return [...tokens, ...parser.end()];
+}
+
+/** Nothing but comments, as after a last `---`. */
+const isEmpty = ({ contents }: Document.Parsed): boolean =>
+  contents === null || (isScalar(contents) && contents.value === null && contents.source === '');
+
+const ONE_DOCUMENT = 'one document: YAML without a second "---"';
+
 const EXPECTED: Readonly<Record<string, string>> = {
-  DUPLICATE_KEY: 'each key once',
-  MULTIPLE_DOCS: 'one document: YAML without a second "---"',
-  RESOURCE_EXHAUSTION: 'YAML that is not nested so deeply',
   TAB_AS_INDENT: 'YAML indented by spaces, not by tabs',
-  TAG_RESOLVE_FAILED: 'YAML without tags of other programs, such as "!include"',
+  TAG_RESOLVE_FAILED:
+    'YAML without tags of other programs, such as "!include"; text that begins with "!" needs quotes',
 };
 
-/** What the grammar allows and no document of ours can hold. */
-function misused(document: Document): Problem[] {
-  const problems: Problem[] = [];
-  const say = (node: unknown, expected: string) => {
-    problems.push({ at: (node as Node | null)?.range?.[0] ?? 0, expected });
-  };
-  visit(document, {
-    Alias: (_, alias, path) => {
-      const named = alias.resolve(document);
-      if (named === undefined) say(alias, `an anchor "&${alias.source}" further up`);
-      else if (path.includes(named)) say(alias, 'an alias outside of what it names');
-    },
-    Map: (_, { items }) => {
-      // Programs differ in which of two wins.
-      const [, second] = items.filter(isMerge);
-      if (second) say(second.key, 'one "<<"; a list merges several: "<<: [*a, *b]"');
-    },
-    Pair: (_, pair) => {
-      if (!isText(pair.key)) say(pair.key, 'a key that is text, in quotes where it could be something else');
-      if (isMerge(pair) && !merges(pair.value, document))
-        say(pair.key, 'an alias of keys and values, or a list of them, after "<<"');
-    },
-  });
-  return problems;
+const syntaxProblems = ({ errors, warnings }: Document.Parsed): Problem[] =>
+  [...errors, ...warnings].map(({ code, message, pos }) => ({
+    at: pos[0],
+    expected: EXPECTED[code] ?? `YAML (${message})`,
+  }));
+
+/** Of a node with its aliases expanded. */
+interface Size {
+  readonly values: number;
+  readonly characters: number;
+  readonly depth: number;
 }
 
+const offsetOf = (node: unknown): number => (node as Node | null)?.range?.[0] ?? 0;
 const isMerge = ({ key }: Pair): boolean => isScalar(key) && key.type === 'PLAIN' && key.source === '<<';
 
-/** `1.10` would be the key "1.1", and nothing the key "". */
-const isText = (key: unknown): boolean =>
-  isAlias(key) ||
-  (isScalar(key) &&
-    key.value !== null &&
-    (!['number', 'boolean'].includes(typeof key.value) || String(key.value) === key.source));
+/** The nodes of a file. `add` resolves aliases and merges and measures the result without expanding it; `value` expands it. */
+class Tree {
+  /** What the grammar allows and none of our files can hold. */
+  readonly problems: Problem[] = [];
+  readonly #anchors = new Map<string, Node>();
+  readonly #targets = new Map<unknown, Node>();
+  /** Of nodes with an anchor, once they are complete. */
+  readonly #sizes = new Map<Node, Size>();
+  readonly #fields = new Map<unknown, ReadonlyMap<string, unknown>>();
+  readonly #refuse: Refuse;
+  readonly #hasSchema: boolean;
+  #values = 0;
+  #characters = 0;
 
-function merges(value: Pair['value'], document: Document): boolean {
-  const source = isAlias(value) ? (value as Alias).resolve(document) : value;
-  if (isSeq(source)) return source.items.every((one) => !isSeq(one) && merges(one, document));
-  // An alias that leads nowhere is said where it stands.
-  return isMap(source) || source === undefined;
+  constructor(refuse: Refuse, hasSchema: boolean) {
+    this.#refuse = refuse;
+    this.#hasSchema = hasSchema;
+  }
+
+  /** Takes the contents of one document. */
+  add(contents: unknown): void {
+    this.#anchors.clear();
+    this.#visit(contents);
+  }
+
+  value(written: unknown, schemas: readonly Schema[]): unknown {
+    const node = this.#resolved(written);
+    if (isScalar(node)) return scalarFor(schemas, node.value, node.source ?? '');
+    if (isSeq(node)) {
+      const entry = schemasAt(schemas, 0);
+      return node.items.map((item) => this.value(item, entry));
+    }
+    const fields = this.#fields.get(node);
+    if (fields === undefined) return null;
+    const entries = [...fields].map(([key, item]) => {
+      const field = schemasAt(schemas, key);
+      return [key, fieldFor(field, key, this.value(item, field))] as const;
+    });
+    return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+  }
+
+  #resolved(node: unknown): unknown {
+    return isAlias(node) ? this.#targets.get(node) : node;
+  }
+
+  #report(node: unknown, expected: string): void {
+    this.problems.push({ at: offsetOf(node), expected });
+  }
+
+  /** @returns how many levels of lists and maps the node has */
+  #visit(node: unknown): number {
+    if (isAlias(node)) {
+      const target = this.#anchors.get(node.source);
+      const size = target && this.#sizes.get(target);
+      if (target === undefined)
+        this.#report(node, `an anchor "&${node.source}" further up; text that begins with "*" needs quotes`);
+      else if (size === undefined) this.#report(node, 'an alias outside of what it names');
+      else this.#targets.set(node, target);
+      this.#count(node, size?.values ?? 0, size?.characters ?? 0);
+      return size?.depth ?? 0;
+    }
+    if (!isScalar(node) && !isMap(node) && !isSeq(node)) return 0;
+    const [values, characters] = [this.#values, this.#characters];
+    if (node.anchor) this.#anchors.set(node.anchor, node);
+    this.#count(node, 1, isScalar(node) ? (node.source?.length ?? 0) : 0);
+    const depth = isScalar(node) ? 0 : 1 + (isMap(node) ? this.#visitMap(node) : this.#visitAll(node.items));
+    this.#within(node, 'nesting', depth);
+    if (!isScalar(node)) this.#within(node, 'entries', this.#fields.get(node)?.size ?? node.items.length);
+    if (node.anchor)
+      this.#sizes.set(node, {
+        values: this.#values - values,
+        characters: this.#characters - characters,
+        depth,
+      });
+    return depth;
+  }
+
+  #visitAll(nodes: readonly unknown[]): number {
+    return nodes.reduce<number>((depth, node) => Math.max(depth, this.#visit(node)), 0);
+  }
+
+  #visitMap(map: YAMLMap): number {
+    const fields = new Map<string, unknown>();
+    const own = new Set<string>();
+    let depth = 0;
+    for (const pair of map.items) {
+      const below = this.#visitAll([pair.key, pair.value]);
+      depth = Math.max(depth, isMerge(pair) ? below - (isSeq(pair.value) ? 2 : 1) : below);
+      const key = this.#keyOf(pair);
+      // Programs differ in which of two merges wins.
+      if (own.has(key))
+        this.#report(
+          pair.key,
+          isMerge(pair) ? 'one "<<"; a list merges several: "<<: [*a, *b]"' : 'each key once',
+        );
+      own.add(key);
+      if (isMerge(pair)) this.#merge(pair, fields);
+      else fields.set(key, pair.value);
+    }
+    this.#fields.set(map, fields);
+    return depth;
+  }
+
+  /** A key is always text, as it was written: `1.10` is not "1.1". */
+  #keyOf({ key }: Pair): string {
+    const node = this.#resolved(key);
+    const text = isScalar(node) && (node.source !== '' || node.value !== null) ? node.source : undefined;
+    if (text === undefined)
+      this.#report(key, 'a key that is text, in quotes where it could be something else');
+    // zod drops this key without a word.
+    if (text === '__proto__' && this.#hasSchema) this.#report(key, 'another key: "__proto__" is reserved');
+    return text ?? '';
+  }
+
+  #merge({ key, value }: Pair, fields: Map<string, unknown>): void {
+    const merged = this.#resolved(value);
+    for (const source of isSeq(merged) ? merged.items.map((item) => this.#resolved(item)) : [merged]) {
+      // An alias without an anchor has been reported already.
+      if (source !== undefined && !isMap(source))
+        this.#report(key, 'an alias of keys and values, or a list of them, after "<<"');
+      for (const [name, item] of this.#fields.get(source) ?? [])
+        if (!fields.has(name)) fields.set(name, item);
+    }
+  }
+
+  #count(node: unknown, values: number, characters: number): void {
+    this.#values += values;
+    this.#characters += characters;
+    this.#within(node, 'expandedValues', this.#values);
+    this.#within(node, 'expandedCharacters', this.#characters);
+  }
+
+  #within(node: unknown, limit: keyof typeof LIMITS, amount: number): void {
+    if (amount > LIMITS[limit]) throw this.#refuse([{ at: offsetOf(node), expected: WITHIN[limit] }]);
+  }
 }
 
-/** One for each line: what follows from a mistake is none of its own. */
-function issuesOf(problems: readonly Problem[], text: string, lines: LineCounter): InputIssue[] {
-  const written = text.split('\n');
-  const byLine = new Map<number, string>();
+/** One for each line, because further problems in a line usually follow from the first. */
+function issuesOf(problems: readonly Problem[], text: string): InputIssue[] {
+  const issues: InputIssue[] = [];
+  let line = 0;
+  let end = -1;
   for (const { at, expected } of problems.toSorted((a, b) => a.at - b.at)) {
-    const { line } = lines.linePos(at);
-    if (!byLine.has(line)) byLine.set(line, expected);
+    if (at <= end || end === text.length) continue;
+    let start = 0;
+    while (at > end && end < text.length) {
+      line += 1;
+      start = end + 1;
+      end = text.indexOf('\n', start);
+      if (end < 0) end = text.length;
+    }
+    const written = text.slice(start, Math.min(end, start + 1_000));
+    const invisible = invisibleCharacterIn(written);
+    issues.push({
+      path: `line ${line}`,
+      value: written.trim(),
+      expected: invisible === undefined ? expected : `${expected}; the line has ${invisible}`,
+    });
   }
-  return [...byLine].map(([line, expected]) => ({
-    path: `line ${line}`,
-    value: written[line - 1]?.trim() ?? '',
-    expected,
-  }));
+  return issues;
 }

@@ -79,7 +79,11 @@ export type Receiver = z.output<typeof receiver> & {
  * @throws {ClientError} when a variable names a file that does not exist
  */
 export async function readReceivers(path: string, env: Environment = process.env): Promise<Receiver[]> {
-  const file = parse(notifySchema, await readYamlFile(path, 'the receivers of notifications'), path);
+  const file = parse(
+    notifySchema,
+    await readYamlFile(path, 'the receivers of notifications', notifySchema),
+    path,
+  );
   return Object.entries(file.receivers).map(([name, one]) => {
     const refusal = (way: 'webhook' | 'slack', value: string, what: string) => {
       const expected = `a variable, set to ${what}`;

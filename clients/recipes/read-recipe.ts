@@ -67,7 +67,7 @@ type Layers = Pick<ReadRecipe, 'recipe' | 'layers'> & { readonly kubernetes: str
 
 async function readLayers(folder: string, toolNames: ToolResolver['names']): Promise<Layers> {
   const path = join(folder, 'recipe.yaml');
-  const document = await readYamlFile(path, `recipe folder "${folder}"`);
+  const document = await readYamlFile(path, `recipe folder "${folder}"`, recipeFileSchema);
   const isExtension = typeof document === 'object' && document !== null && 'extends' in document;
   const base = isExtension ? (await readLayers(BUILTIN_FOLDER, toolNames)).recipe : undefined;
   const whole = base === undefined ? document : { ...inheritedSettings(base), ...(document as object) };

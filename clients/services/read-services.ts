@@ -14,7 +14,7 @@ import { readYamlFile } from '../yaml-file.ts';
  * @throws {InvalidInput} naming file, path, value and what was expected
  */
 export async function readServices(path: string): Promise<ServicesSpec> {
-  const written = await readYamlFile(path, 'the services');
+  const written = await readYamlFile(path, 'the services', servicesSchema);
   for (const note of servicesNotes(written)) noteDeprecated(`${path}: ${note}`);
   return parse(servicesSchema, withoutIdleServices(written), path);
 }

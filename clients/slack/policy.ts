@@ -1,5 +1,5 @@
 /** Who may do what from Slack. Nobody may do anything but those whom the policy file lists. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { z } from 'zod';
 import { deprecatedPolicyKeys, policyNotes } from '../../domain/deprecated-keys.ts';
 import { operations } from '../../domain/operations.ts';
@@ -7,6 +7,7 @@ import { parse } from '../../domain/parse.ts';
 import { parseYaml } from '../../domain/yaml.ts';
 import { noteDeprecated } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { readLimited } from '../../connections/read-limited.ts';
 
 const typeNames = Object.keys(operations);
 const types = z
@@ -47,7 +48,7 @@ export function readPolicy(file: string): SlackPolicy {
     throw new ClientError(EXIT.usage, `Cannot read the policy of the Slack bot: there is no "${file}"`);
   }
   const where = `the Slack policy "${file}"`;
-  const policy = parse(policySchema, parseYaml(readFileSync(file), where), where);
+  const policy = parse(policySchema, parseYaml(readLimited(file), where, policySchema), where);
   for (const note of policyNotes(policy)) noteDeprecated(note);
   return policy;
 }

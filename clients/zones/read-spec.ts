@@ -36,7 +36,7 @@ async function readWith(
   path: string,
   freeIndex?: () => Promise<number>,
 ): Promise<ReadZoneSpec> {
-  const document = await readYamlFile(path, 'the zone specification');
+  const document = await readYamlFile(path, 'the zone specification', schema);
   const isAnyZone = freeIndex !== undefined && isRecord(document) && !('zone' in document);
   const [spec, recipeFolder] = await together(path, [
     () => parse(schema, isAnyZone ? { ...document, zone: 0 } : document, path),

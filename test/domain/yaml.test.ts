@@ -9,7 +9,9 @@ import { servicesSchema } from '../../domain/services/spec.ts';
 import { parseYaml } from '../../domain/yaml.ts';
 
 const BOMB = ['a: &a [1,2,3,4,5,6,7,8,9]']
-  .concat(['b', 'c', 'd', 'e', 'f'].map((name, at) => `${name}: &${name} [${`*${'abcde'[at]},`.repeat(9)}]`))
+  .concat(
+    ['b', 'c', 'd', 'e', 'f', 'g'].map((name, at) => `${name}: &${name} [${`*${'abcdef'[at]},`.repeat(9)}]`),
+  )
   .join('\n');
 
 suite('read', () => {
@@ -22,6 +24,8 @@ suite('read', () => {
     ],
     ['JSON with tabs, a byte order mark and a last comma', '\ufeff{\r\n\t"b": [\r\n\t\t1,\r\n\t],\r\n}', [1]],
     ['a key that only looks like a number', 'b: {1: x}', { 1: 'x' }],
+    ['a key as it is written', 'b: {1.10: x, TRUE: y}', { '1.10': 'x', TRUE: 'y' }],
+    ['a last "---"', '---\nb: 1\n---\n# nothing more\n', 1],
     ['"no" as text', 'b: no', 'no'],
     ['UTF-16, as Windows saves it', Buffer.from('\ufeffb: "é"', 'utf16le'), 'é'],
     ['lines that end as on a Mac of old', 'a: 1\r# one\rb: 2\r', 2],
@@ -44,9 +48,8 @@ suite('refused with its line', () => {
     ['a merge of a number', 'a:\n  <<: 3', 'line 2', /after "<<"/],
     ['two merges', 'a: &a {x: 1}\nb: &b {x: 2}\nc:\n  <<: *a\n  <<: *b', 'line 5', /one "<<"/],
     ['keys and values as a key', 'a: 1\n? {b: 1}\n: 2', 'line 2', /a key that is text/],
-    ['a key that would be another', 'a: 1\n1.10: x', 'line 2', /a key that is text/],
     ['no key', 'a: 1\n: x', 'line 2', /a key that is text/],
-    ['aliases that multiply', BOMB, '(whole)', /do not multiply/],
+    ['aliases that multiply', BOMB, 'line 7', /limit of 2,000,000 keys and values/],
     ['text that is nested beyond reason', '['.repeat(20_000), 'line 1', /nested/],
     ['what is no UTF-8', Buffer.from('a: 1\nb: café', 'latin1'), 'line 2', /UTF-8/],
   ] as const)

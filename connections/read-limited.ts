@@ -1,0 +1,19 @@
+import { closeSync, openSync, readSync } from 'node:fs';
+import { LIMITS } from '../domain/limits.ts';
+
+/** The bytes of a file or pipe, up to one more than the limit of file size: enough for `parseYaml` to refuse it. */
+export function readLimited(path: string): Uint8Array {
+  const bytes = Buffer.allocUnsafe(LIMITS.fileBytes + 1);
+  const file = openSync(path, 'r');
+  try {
+    let length = 0;
+    let read = 0;
+    do {
+      read = readSync(file, bytes, length, bytes.length - length, null);
+      length += read;
+    } while (read > 0 && length < bytes.length);
+    return bytes.subarray(0, length);
+  } finally {
+    closeSync(file);
+  }
+}

@@ -1,0 +1,34 @@
+/**
+ * Limits on what users write; docs/files.md lists them. They apply where input enters, and never to stored documents or to
+ * histories that are replayed.
+ */
+export const LIMITS = {
+  fileBytes: 4 * 2 ** 20,
+  /** Keys, values, punctuation, comments and line ends. The parser's memory grows with these, not with bytes. */
+  tokens: 500_000,
+  nesting: 64,
+  /** Of one list or one map. */
+  entries: 50_000,
+  textLength: 1_000_000,
+  /** Keys and values of a file once every alias is replaced by what it names. */
+  expandedValues: 2_000_000,
+  expandedCharacters: 50_000_000,
+  reasonLength: 10_000,
+  /** An actor, an environment, a zone or a bucket in the input of an operation. */
+  nameLength: 1_000,
+} as const;
+
+const count = (limit: number): string => String(limit).replaceAll(/\B(?=(\d{3})+$)/g, ',');
+
+/** What a refusal says was expected, by the limit that was passed. */
+export const WITHIN: Readonly<Record<keyof typeof LIMITS, string>> = {
+  fileBytes: `a file within the limit of ${LIMITS.fileBytes / 2 ** 20} MiB`,
+  tokens: `a file within the limit of ${count(LIMITS.tokens)} YAML tokens (keys, values, punctuation, comments and line ends)`,
+  nesting: `lists and maps nested within the limit of ${LIMITS.nesting} levels`,
+  entries: `a list or map within the limit of ${count(LIMITS.entries)} entries`,
+  textLength: `text within the limit of ${count(LIMITS.textLength)} characters`,
+  expandedValues: `aliases that expand within the limit of ${count(LIMITS.expandedValues)} keys and values`,
+  expandedCharacters: `aliases that expand within the limit of ${count(LIMITS.expandedCharacters)} characters`,
+  reasonLength: `a reason within the limit of ${count(LIMITS.reasonLength)} characters`,
+  nameLength: `a name within the limit of ${count(LIMITS.nameLength)} characters`,
+};
