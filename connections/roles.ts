@@ -1,5 +1,11 @@
 /** As whom AWS is asked: whoever the context says, or in the role that it names for a worker. */
-import { AssumeRoleCommand, STSClient, type STSClientConfig } from '@aws-sdk/client-sts';
+import {
+  AssumeRoleCommand,
+  GetCallerIdentityCommand,
+  STSClient,
+  type STSClientConfig,
+} from '@aws-sdk/client-sts';
+import { isSessionOf } from '../domain/account-names.ts';
 import type { ContextFile } from '../domain/context.ts';
 import type { WorkerRole } from '../domain/policy-hosts.ts';
 
@@ -20,6 +26,9 @@ export function connectionOf({ aws }: Pick<ContextFile, 'aws'>, role?: WorkerRol
 async function openSession(own: Connection, RoleArn: string) {
   const sts = new STSClient(own);
   try {
+    // An instance profile may supply this very role, and AWS refuses a role that assumes itself.
+    const { Arn: caller = '' } = await sts.send(new GetCallerIdentityCommand({}));
+    if (isSessionOf(caller, RoleArn)) return await sts.config.credentials();
     const { Credentials } = await sts.send(
       new AssumeRoleCommand({ RoleArn, RoleSessionName: `zonewright-${process.pid}` }),
     );

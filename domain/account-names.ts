@@ -16,3 +16,13 @@ export const workerRole = (host: WorkerRole): string => `zonewright-worker-${hos
 
 export const workerRoleArn = (host: WorkerRole, { region, accountId }: Place): string =>
   `arn:${partitionOf(region)}:iam::${accountId}:role/${workerRole(host)}`;
+
+/** Whether an ARN from GetCallerIdentity is a session of this role. A session's ARN omits the role's path. */
+export function isSessionOf(callerArn: string, roleArn: string): boolean {
+  const [, partition, , , accountId] = roleArn.split(':');
+  const name = roleArn.split('/').at(-1);
+  // IAM ignores the case of role names.
+  return callerArn
+    .toLowerCase()
+    .startsWith(`arn:${partition}:sts::${accountId}:assumed-role/${name}/`.toLowerCase());
+}

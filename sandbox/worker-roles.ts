@@ -6,8 +6,10 @@ import {
   IAMClient,
   type IAMClientConfig,
 } from '@aws-sdk/client-iam';
+import { ec2Principal } from '../domain/partitions.ts';
 import { POLICY_HOSTS, WORKER_ROLES, type WorkerRole } from '../domain/policy-hosts.ts';
 import { workerPolicy, type PolicyPlace } from '../domain/worker-policies.ts';
+import { adminArn } from './aws/identity.ts';
 import type { SandboxState } from './state.ts';
 
 export const placeOf = ({ region, accountId, bucket }: SandboxState): PolicyPlace => ({
@@ -24,10 +26,15 @@ export const workerRoles = ({ accountId }: PolicyPlace): Record<WorkerRole, stri
     WORKER_ROLES.map((role) => [role, `arn:aws:iam::${accountId}:role/${roleName(role)}`]),
   ) as Record<WorkerRole, string>;
 
-export async function createWorkerRoles(connection: IAMClientConfig, place: PolicyPlace): Promise<void> {
+/** @param trusted ARNs that may assume the roles besides EC2, as `aws setup --trust` takes them */
+export async function createWorkerRoles(
+  connection: IAMClientConfig,
+  place: PolicyPlace,
+  trusted: readonly string[] = [adminArn(place.accountId)],
+): Promise<void> {
   const iam = new IAMClient(connection);
-  const Principal = { AWS: `arn:aws:iam::${place.accountId}:root` };
-  const Statement = [{ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' }];
+  const principals = [{ Service: ec2Principal(place.region) }, ...trusted.map((AWS) => ({ AWS }))];
+  const Statement = principals.map((Principal) => ({ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' }));
   const AssumeRolePolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
   try {
     for (const host of POLICY_HOSTS) {

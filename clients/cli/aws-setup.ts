@@ -77,7 +77,17 @@ async function propose(output: Output, means: Means, options: SetupOptions): Pro
     output.progress(lineOf(event)),
   );
   const nameServers = NameServers?.split(',') ?? [];
-  output.result({ ...result, nameServers }, nextSteps(context, accountId, nameServers));
+  const trusted = options.trust ?? (await trustedBy(cloudFormation));
+  const steps = nextSteps(context, accountId, nameServers, trusted.filter(Boolean));
+  output.result({ ...result, nameServers }, steps);
+}
+
+/** What an earlier `--trust` left in the stack. */
+async function trustedBy(cloudFormation: CloudFormationClient): Promise<string[]> {
+  const { settledStack } = await import('../setup/change-set.ts');
+  const { STACK, TRUSTED } = await import('../../domain/account-stack.ts');
+  const { Parameters = [] } = (await settledStack(cloudFormation, STACK)) ?? {};
+  return Parameters.find(({ ParameterKey }) => ParameterKey === TRUSTED)?.ParameterValue?.split(',') ?? [];
 }
 
 /** `Add`, `AWS::IAM::Role`, `AwsRole` are `add`, `IAM role`, `zonewright-worker-aws`. */
@@ -112,21 +122,27 @@ const lineOf = ({
 }: StackEvent): string =>
   [`${part}: ${status?.toLowerCase().replaceAll('_', ' ')}`, why].filter(Boolean).join(', ');
 
-/** What a person does now: nobody else can. */
+/** What is left for the user to do. `aws.roles` is printed only if a principal is trusted to assume those roles. */
 function nextSteps(
   { aws: { region }, environment }: ZonewrightContext,
   accountId: string,
   servers: string[],
+  trusted: readonly string[],
 ): string {
   const place = { region, accountId };
   const roles = Object.fromEntries(WORKER_ROLES.map((host) => [host, workerRoleArn(host, place)]));
-  const settings = stringify({ aws: { permissionsBoundary: boundaryArn(place), roles } });
+  const settings = stringify({
+    aws: { permissionsBoundary: boundaryArn(place), ...(trusted.length > 0 && { roles }) },
+  });
   const records = zoneFileLines(delegationRecord(environment.domain, servers));
   return [
     ...(records.length === 0 ? [] : ['Put these records into the parent domain:', '', ...records, '']),
     'Put this into the context of people and workers:',
     '',
     settings,
+    trusted.length > 0
+      ? `Workers with these settings must run as ${trusted.join(' or ')}, or with their own instance profile.`
+      : 'On EC2, give each worker the instance profile "zonewright-worker-<host>". To use these roles elsewhere, run this command again with --trust.',
     'Then "zonewright doctor" says what is still missing.',
   ].join('\n');
 }

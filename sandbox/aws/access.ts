@@ -7,6 +7,7 @@ import type { Verdict } from './policy.ts';
 import { resourceTags } from './resource-tags.ts';
 import { readRolePolicies, verdictOf } from './role-policies.ts';
 import type { RolePolicies } from './role-policies.ts';
+import { trusts } from './trust.ts';
 import type { World } from './world.ts';
 
 type Role = Extract<Identity, { readonly kind: 'role' }>;
@@ -40,6 +41,7 @@ export class Access {
   /** @throws {AwsError} where the caller's policies do not allow the call */
   async authorise(call: Call): Promise<void> {
     const { identity, service } = call;
+    if (service === 'sts' && call.action === 'AssumeRole') return this.#authoriseAssumeRole(call);
     if (identity.kind === 'admin' || (service === 'sts' && call.action === 'GetCallerIdentity')) return;
     const needs = await needsOf(call, this.#parts);
     const tagsMatter = JSON.stringify(await this.#policiesOf(identity.roleName)).includes('ResourceTag/');
@@ -47,6 +49,19 @@ export class Access {
       const tags = tagsMatter ? await resourceTags(this.#parts, need) : {};
       await this.require(service, identity, [{ ...need, context: { ...need.context, ...tags } }]);
     }
+  }
+
+  /** A trust policy that names the caller is enough; one that names the account leaves it to the caller's own policies. */
+  async #authoriseAssumeRole({ identity, params }: Call): Promise<void> {
+    const { emulator, accountId } = this.#parts;
+    const resource = params.get('RoleArn') ?? '';
+    const role = identity.kind === 'role' ? [(await this.#policiesOf(identity.roleName)).arn] : [];
+    const verdict = await this.verdict(identity, { action: 'sts:AssumeRole', resource });
+    const account = verdict === 'allowed' ? [accountId, `arn:aws:iam::${accountId}:root`] : [];
+    if (verdict !== 'denied' && (await trusts(emulator, resource, [identity.arn, ...role, ...account])))
+      return;
+    const message = `User: ${identity.arn} is not authorized to perform: sts:AssumeRole on resource: ${resource}`;
+    throw new AwsError('AccessDenied', message, 403);
   }
 
   /** @throws {AwsError} unless every need is allowed */

@@ -27,7 +27,9 @@ export async function readRolePolicies(emulator: Emulator, RoleName: string): Pr
   const attached = await emulator.ask('iam', 'ListAttachedRolePolicies', { RoleName });
   const own = await Promise.all([
     ...namesOf(inline, 'PolicyNames').map(async (PolicyName) =>
-      parse(textOf(await emulator.ask('iam', 'GetRolePolicy', { RoleName, PolicyName }), 'PolicyDocument')),
+      parsePolicy(
+        textOf(await emulator.ask('iam', 'GetRolePolicy', { RoleName, PolicyName }), 'PolicyDocument'),
+      ),
     ),
     ...itemsOf(attached, 'AttachedPolicies').map(({ PolicyArn }) => managed(emulator, String(PolicyArn))),
   ]);
@@ -41,14 +43,14 @@ async function managed(emulator: Emulator, PolicyArn: string): Promise<PolicyDoc
     const policy = await emulator.ask('iam', 'GetPolicy', { PolicyArn });
     const VersionId = textOf(policy, 'Policy', 'DefaultVersionId') ?? 'v1';
     const found = await emulator.ask('iam', 'GetPolicyVersion', { PolicyArn, VersionId });
-    return parse(textOf(found, 'PolicyVersion', 'Document'));
+    return parsePolicy(textOf(found, 'PolicyVersion', 'Document'));
   } catch (error) {
     if (error instanceof AwsError && error.code === 'NoSuchEntity') return { Statement: [] };
     throw error;
   }
 }
 
-const parse = (text = '{"Statement":[]}'): PolicyDocument =>
+export const parsePolicy = (text = '{"Statement":[]}'): PolicyDocument =>
   JSON.parse(text.startsWith('%') ? decodeURIComponent(text) : text) as PolicyDocument;
 
 function namesOf(fields: XmlObject, name: string): readonly string[] {

@@ -10,7 +10,7 @@ import { versionsBelow, readObject } from '../../activities/cloud/objects.ts';
 import { authorityEffect } from '../../activities/effects/authority.ts';
 import { proofOf } from '../../clients/access/pass.ts';
 import { PROVES, type AccessRequest, type Pass, type People } from '../../domain/access.ts';
-import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ADMIN, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, inActivity, someOwner } from './run-effect.ts';
 
@@ -54,8 +54,7 @@ suite('access for people', () => {
 
   /** A session of a role, as people have who sign in to AWS. */
   async function sessionOf(name: string): Promise<STSClient> {
-    const trust = { Version: '2012-10-17', Statement: [] };
-    const role = { RoleName: 'platform', AssumeRolePolicyDocument: JSON.stringify(trust) };
+    const role = { RoleName: 'platform', AssumeRolePolicyDocument: TRUSTS_ACCOUNT };
     await cloud.clients.iam.send(new CreateRoleCommand(role)).catch(() => undefined);
     const { Credentials } = await alice.send(
       new AssumeRoleCommand({ RoleArn: `arn:aws:iam::${ACCOUNT}:role/platform`, RoleSessionName: name }),

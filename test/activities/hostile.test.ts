@@ -2,14 +2,13 @@
 import { RunInstancesCommand } from '@aws-sdk/client-ec2';
 import { ListHostedZonesCommand } from '@aws-sdk/client-route-53';
 import { GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
-import { AssumeRoleCommand } from '@aws-sdk/client-sts';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { createAwsEffects } from '../../activities/index.ts';
 import type { Effect, EffectInput } from '../../activities/frame/effect-types.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { faster, PROFILES, type Profile } from '../../sandbox/aws/profiles.ts';
-import { ACCOUNT, clientSettings, refusal, until } from '../sandbox/aws-front.ts';
+import { clientSettings, refusal, until, instanceCredentials } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, persist, someOwner, untilSettled, type Runner } from './run-effect.ts';
 
@@ -109,18 +108,12 @@ suite('effects in a hostile account', () => {
   });
 
   test('what a role may do is seen later, by S3 too', async () => {
-    const { s3, sts } = cloud.clients;
+    const { s3 } = cloud.clients;
     const object = { Bucket: 'store', Key: 'note' };
     await s3.send(new PutObjectCommand({ ...object, Body: 'x' }));
     const statements = [{ Effect: 'Allow', Action: ['s3:GetObject'], Resource: ['arn:aws:s3:::store/*'] }];
     await make('role', { roleName: 'reader', statements });
-    const RoleArn = `arn:aws:iam::${ACCOUNT}:role/zonewright/reader`;
-    const { Credentials } = await sts.send(new AssumeRoleCommand({ RoleArn, RoleSessionName: 'reader' }));
-    const credentials = {
-      accessKeyId: Credentials?.AccessKeyId ?? '',
-      secretAccessKey: Credentials?.SecretAccessKey ?? '',
-      sessionToken: Credentials?.SessionToken ?? '',
-    };
+    const credentials = instanceCredentials(cloud.front, 'reader');
     const reader = new S3Client({ ...clientSettings(cloud.front, credentials), forcePathStyle: true });
     const read = () => refusal(reader.send(new GetObjectCommand(object)));
     assert.equal(await read(), 'AccessDenied');

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
-import { AssumeRoleCommand } from '@aws-sdk/client-sts';
+import { AssumeRoleCommand, GetCallerIdentityCommand } from '@aws-sdk/client-sts';
 import { connect, type Clients } from '../../activities/cloud/clients.ts';
 import { vpcEffect } from '../../activities/effects/vpc.ts';
 import type { EffectInput } from '../../activities/frame/effect-types.ts';
@@ -11,10 +11,10 @@ import { createAwsEffects, createPkiEffects } from '../../activities/index.ts';
 import { connectionOf } from '../../connections/roles.ts';
 import type { WorkerRole } from '../../domain/policy-hosts.ts';
 import { layersOf, resolveOutputs } from '../../domain/plan.ts';
-import { boundaryArn } from '../../domain/account-names.ts';
+import { boundaryArn, workerRole } from '../../domain/account-names.ts';
 import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
-import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { ACCOUNT, ADMIN, REGION, instanceCredentials, refusal } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { deleteUntilGone, effectRunner, persist, SETTINGS, someOwner, type Runner } from './run-effect.ts';
 
@@ -108,4 +108,16 @@ test('credentials that expire in the middle are said to be so; once they are ren
   );
   await vpc.delete(input);
   for (const client of Object.values(clients)) client.destroy();
+});
+
+test('a worker whose instance profile has the role that the context names keeps that role', async (t) => {
+  const credentials = instanceCredentials(cloud.front, workerRole('aws'));
+  const aws = { ...cloud.aws, credentials, roles: workerRoles(place) };
+  const callerAs = async (role: WorkerRole): Promise<string | undefined> => {
+    const { sts } = connect({ ...connectionOf({ aws }, role), requestTimeoutMs: 60_000 });
+    t.after(() => sts.destroy());
+    return (await sts.send(new GetCallerIdentityCommand({}))).Arn;
+  };
+  assert.equal(await callerAs('aws'), `arn:aws:sts::${ACCOUNT}:assumed-role/zonewright-worker-aws/i-1`);
+  assert.equal(await refusal(callerAs('pki')), 'AccessDenied');
 });

@@ -9,7 +9,7 @@ import { uploadStream } from '../../activities/cloud/upload.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { workerPolicy } from '../../domain/worker-policies.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
-import { ACCOUNT, clientSettings, REGION, refusal } from '../sandbox/aws-front.ts';
+import { ACCOUNT, clientSettings, REGION, refusal, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 
 const BUCKET = 'sealed';
@@ -30,7 +30,9 @@ after(() => cloud.stop());
 /** Somebody who may do what the statements say, as machine `i-1`. */
 async function as(RoleName: string, Statement: readonly object[]) {
   const { iam, sts } = cloud.clients;
-  const { Role } = await iam.send(new CreateRoleCommand({ RoleName, AssumeRolePolicyDocument: '{}' }));
+  const { Role } = await iam.send(
+    new CreateRoleCommand({ RoleName, AssumeRolePolicyDocument: TRUSTS_ACCOUNT }),
+  );
   const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
   await iam.send(new PutRolePolicyCommand({ RoleName, PolicyName: 'own', PolicyDocument }));
   const assume = new AssumeRoleCommand({ RoleArn: Role?.Arn, RoleSessionName: 'i-1' });

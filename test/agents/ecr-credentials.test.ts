@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
-import { ACCOUNT, REGION } from '../sandbox/aws-front.ts';
+import { ACCOUNT, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
 
 const HOST = `${ACCOUNT}.dkr.ecr.${REGION}.amazonaws.com`;
 const PROGRAM = join(import.meta.dirname, '../../agents/ecr-credentials.ts');
@@ -23,7 +23,7 @@ suite('credentials for ECR', () => {
   /** As a machine whose role may do this. */
   async function askedBy(role: string, actions: readonly string[], image: string) {
     const { iam, sts } = cloud.clients;
-    await iam.send(new CreateRoleCommand({ RoleName: role, AssumeRolePolicyDocument: '{}' }));
+    await iam.send(new CreateRoleCommand({ RoleName: role, AssumeRolePolicyDocument: TRUSTS_ACCOUNT }));
     const Statement = [{ Effect: 'Allow', Action: actions, Resource: ['*'] }];
     const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
     await iam.send(new PutRolePolicyCommand({ RoleName: role, PolicyName: 'own', PolicyDocument }));

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { CloudFormationClient, type StackEvent } from '@aws-sdk/client-cloudformation';
 import { GetPolicyCommand, GetPolicyVersionCommand } from '@aws-sdk/client-iam';
-import { stringify } from 'yaml';
+import { parse, stringify } from 'yaml';
 import { freePort } from '../../clients/access/free-port.ts';
 import { carryOutChanges, forget, proposeChanges, settledStack } from '../../clients/setup/change-set.ts';
 import { storeIssues } from '../../clients/zone-store.ts';
@@ -90,6 +90,17 @@ test('an account is set up once, as its plan says, and the store is one', { skip
     const document = JSON.parse(decodeURIComponent(PolicyVersion?.Document ?? '')) as unknown;
     assert.deepEqual(document, workerPolicy('zone', place));
   });
+});
+
+test('roles are printed for the context only while others than EC2 may assume them', { skip }, async () => {
+  const printed = async (...options: string[]): Promise<string[]> => {
+    const { stdout, stderr } = await ranAs(env, 'aws', 'setup', '--yes', ...options);
+    const [settings] = /^aws:\n( .*\n)+/m.exec(stdout) ?? assert.fail(stdout + stderr);
+    return Object.keys((parse(settings) as { aws: object }).aws);
+  };
+  const trusted = `arn:aws:iam::${accountId}:role/workers`;
+  assert.deepEqual(await printed('--trust', trusted), ['permissionsBoundary', 'roles']);
+  assert.deepEqual(await printed('--trust', ''), ['permissionsBoundary']);
 });
 
 test('an account that is set up for another store is left alone', { skip }, async () => {

@@ -11,7 +11,7 @@ import { workerPolicy } from '../../domain/worker-policies.ts';
 import { makeZoneProxyIdentity, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
 import { openZoneProxy, type ZoneProxy } from '../../workers/zone-proxy/server.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
-import { ACCOUNT, ADMIN, QUICK, REGION } from '../sandbox/aws-front.ts';
+import { ACCOUNT, ADMIN, QUICK, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
 import { freshPerson } from './cli.ts';
 import { ran } from './in-process.ts';
 
@@ -36,7 +36,7 @@ before(async () => {
     temporal: new Client('127.0.0.1:1', credentials.createInsecure()),
   });
   door.admit(new Map());
-  const trust = { RoleName: 'worker-aws', AssumeRolePolicyDocument: '{}' };
+  const trust = { RoleName: 'worker-aws', AssumeRolePolicyDocument: TRUSTS_ACCOUNT };
   await cloud.front.iam.send(new CreateRoleCommand(trust));
   await allow(() => true);
 });

@@ -29,7 +29,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
 import type { RoleCredentials } from '../../sandbox/machines/model.ts';
-import { QUICK, ACCOUNT, clientSettings, refusal, startFront, until } from './aws-front.ts';
+import { QUICK, ACCOUNT, clientSettings, refusal, startFront, until, TRUSTS_ACCOUNT } from './aws-front.ts';
 import type { TestFront } from './aws-front.ts';
 
 const Bucket = 'zone-store';
@@ -44,7 +44,9 @@ before(async () => {
   front = await startFront({ ...QUICK, delays: { ...QUICK.delays, iamMs: 0 } });
   await front.s3.send(new CreateBucketCommand({ Bucket }));
   const names = { RoleName: 'border', InstanceProfileName: 'border' };
-  await front.iam.send(new CreateRoleCommand({ RoleName: 'border', AssumeRolePolicyDocument: '{}' }));
+  await front.iam.send(
+    new CreateRoleCommand({ RoleName: 'border', AssumeRolePolicyDocument: TRUSTS_ACCOUNT }),
+  );
   await putPolicy('own', [
     {
       Effect: 'Allow',

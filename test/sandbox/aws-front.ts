@@ -30,6 +30,13 @@ import { answerShapes } from './answer-shapes.ts';
 export const ADMIN = { accessKeyId: 'AKIASANDBOXADMIN0000', secretAccessKey: 'secret-of-the-administrator' };
 export const ACCOUNT = '123456789012';
 export const REGION = 'us-east-1';
+/** A trust policy that lets the administrator assume the role. */
+export const TRUSTS_ACCOUNT = JSON.stringify({
+  Version: '2012-10-17',
+  Statement: [
+    { Effect: 'Allow', Principal: { AWS: `arn:aws:iam::${ACCOUNT}:root` }, Action: 'sts:AssumeRole' },
+  ],
+});
 const ADDRESSES = {
   index: 0,
   computer: '198.18.0.1',
@@ -225,6 +232,13 @@ export const clientSettings = (
   front: TestFront,
   credentials: { accessKeyId: string; secretAccessKey: string; sessionToken?: string },
 ) => ({ region: REGION, endpoint: front.url, credentials, maxAttempts: 1 });
+
+/** Credentials of a role, as its instance profile gives them to an EC2 instance. */
+export function instanceCredentials({ front }: TestFront, roleName: string) {
+  const role = { name: roleName, id: 'AROAOFANINSTANCE' };
+  const { accessKeyId, secretAccessKey, token } = front.world.identities.openSession(role, 'i-1', 3_600);
+  return { accessKeyId, secretAccessKey, sessionToken: token };
+}
 
 /** Resolves to the code of the error that the call fails with. */
 export async function refusal(call: Promise<unknown>): Promise<string> {

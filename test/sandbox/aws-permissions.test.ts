@@ -23,12 +23,21 @@ import {
 import { AssumeRoleCommand } from '@aws-sdk/client-sts';
 import { boundaryArn } from '../../domain/account-names.ts';
 import { workerPolicy } from '../../domain/worker-policies.ts';
-import { ACCOUNT, clientSettings, QUICK, refusal, REGION, startFront, type TestFront } from './aws-front.ts';
+import {
+  ACCOUNT,
+  clientSettings,
+  QUICK,
+  refusal,
+  REGION,
+  startFront,
+  type TestFront,
+  TRUSTS_ACCOUNT,
+} from './aws-front.ts';
 
 const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store' };
 const ROLE = `arn:aws:iam::${ACCOUNT}:role/worker-aws`;
 const PermissionsBoundary = boundaryArn(place);
-const trust = { AssumeRolePolicyDocument: '{}' };
+const trust = { AssumeRolePolicyDocument: TRUSTS_ACCOUNT };
 const Path = '/zonewright/';
 const tags = (ResourceType: 'vpc' | 'instance', Key: string) => ({
   TagSpecifications: [{ ResourceType, Tags: [{ Key, Value: 'x' }] }],

@@ -4,7 +4,6 @@
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html
  */
 import type { Answer, Call, Rule } from '../call.ts';
-import { AwsError } from '../call.ts';
 import type { World } from '../world.ts';
 import type { XmlObject } from '../xml.ts';
 import { textOf } from '../xml.ts';
@@ -27,15 +26,7 @@ async function assumeRole(world: World, call: Call): Promise<Answer> {
   const roleArn = call.params.get('RoleArn') ?? '';
   const sessionName = call.params.get('RoleSessionName') ?? '';
   const roleName = roleArn.split('/').at(-1) ?? '';
-  const found = await world.emulator.ask('iam', 'GetRole', { RoleName: roleName }).catch((error: unknown) => {
-    // AWS does not tell whoever may not assume a role whether there is one.
-    throw new AwsError(
-      'AccessDenied',
-      `User: ${call.identity.arn} is not authorized to perform: sts:AssumeRole on resource: ${roleArn}`,
-      403,
-      { cause: error },
-    );
-  });
+  const found = await world.emulator.ask('iam', 'GetRole', { RoleName: roleName });
   const id = textOf(found, 'Role', 'RoleId') ?? '';
   const seconds = Number(call.params.get('DurationSeconds') ?? '3600');
   const { accessKeyId, secretAccessKey, token, expiration } = world.identities.openSession(
