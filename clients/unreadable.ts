@@ -1,6 +1,7 @@
 import type { OnUnreadable } from '../domain/stored.ts';
+import { printableMessage } from '../domain/printable.ts';
 
 /** Tells the user that a listing has left out a document. */
 export const warnUnreadable: OnUnreadable = ({ message }) => {
-  process.stderr.write(`warning: skipped an unreadable document. ${message}\n`);
+  process.stderr.write(`warning: skipped an unreadable document. ${printableMessage(message)}\n`);
 };

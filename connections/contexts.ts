@@ -11,6 +11,7 @@ import { type ContextFile, contextSchema, sandboxContextFile, sandboxHomeIn } fr
 import { contextNotes } from '../domain/deprecated-keys.ts';
 import { parse } from '../domain/parse.ts';
 import { parseYaml } from '../domain/yaml.ts';
+import { withoutCredentials } from '../domain/url-credentials.ts';
 import { noteDeprecated } from './deprecation.ts';
 import { ClientError, EXIT } from './errors.ts';
 import { readLimited } from './read-limited.ts';
@@ -129,6 +130,7 @@ export const uiLink = (
 ): string | undefined => {
   const { ui = fallbackUi, namespace } = temporal;
   return (
-    ui && `${ui.replace(/\/$/, '')}/namespaces/${namespace}/workflows/${encodeURIComponent(id)}/${runId}`
+    ui &&
+    `${withoutCredentials(ui).replace(/\/$/, '')}/namespaces/${namespace}/workflows/${encodeURIComponent(id)}/${runId}`
   );
 };

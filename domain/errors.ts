@@ -1,4 +1,6 @@
 import { cut } from './cut.ts';
+import { printable, printableMessage } from './printable.ts';
+import { redactUrls, redactValue } from './url-credentials.ts';
 
 /**
  * Every failure that zonewright itself raises. Callers switch on `type`, never on the message.
@@ -49,7 +51,7 @@ export class ZonewrightError extends Error {
   readonly details: Readonly<Record<string, unknown>>;
 
   constructor(type: FailureType, message: string, options: ZonewrightErrorOptions = {}) {
-    super(message, options.cause === undefined ? undefined : { cause: options.cause });
+    super(redactUrls(message), options.cause === undefined ? undefined : { cause: options.cause });
     this.name = type;
     this.type = type;
     this.details = options.details ?? {};
@@ -72,8 +74,9 @@ export class InvalidInput extends ZonewrightError {
   readonly issues: readonly InputIssue[];
 
   constructor(what: string, issues: readonly InputIssue[], options: ZonewrightErrorOptions = {}) {
-    super('InvalidInput', messageOf(what, issues), { ...options, details: { issues } });
-    this.issues = issues;
+    const shown = issues.map(withoutSecrets);
+    super('InvalidInput', messageOf(what, shown), { ...options, details: { issues: shown } });
+    this.issues = shown;
   }
 }
 
@@ -87,13 +90,23 @@ export class NotYet extends ZonewrightError {
   }
 }
 
+/** Issues are printed, and Temporal stores them with a failure. */
+const withoutSecrets = (issue: InputIssue): InputIssue => ({
+  ...issue,
+  path: redactUrls(issue.path),
+  value: redactValue(issue.value),
+  ...(issue.source === undefined ? {} : { source: String(redactValue(issue.source)) }),
+  expected: redactUrls(issue.expected),
+});
+
 /** What a screen holds, however much is wrong and however long it is; `issues` has all of it. */
 const LONGEST_MESSAGE = 2_000;
 
 function messageOf(what: string, issues: readonly InputIssue[]): string {
-  let message = `Cannot use ${cut(what, 300)}`;
+  let message = `Cannot use ${cut(printable(what), 300)}`;
   for (const [at, { path, value, source, expected }] of issues.entries()) {
-    const line = `\n  ${cut(path, 200)}: ${cut(source ?? show(value), 200)} — expected ${cut(expected, 800)}`;
+    const given = `${cut(printable(path), 200)}: ${cut(printable(source ?? show(value)), 200)}`;
+    const line = `\n  ${given} — expected ${cut(printableMessage(expected), 800)}`;
     if (message.length + line.length > LONGEST_MESSAGE - 30)
       return `${message}\n  … and ${issues.length - at} more`;
     message += line;

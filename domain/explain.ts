@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { personName } from './people.ts';
 import { zoneFileLines, type DnsRecord } from './resources/dns-records.ts';
 import type { OperationState } from './states.ts';
+import { escapeMarkdown } from './markdown.ts';
 
 /** Something that an operation waits for, as `explain` says it. Times are ISO 8601, UTC. */
 export interface Wait {
@@ -118,28 +119,36 @@ export const whoPaused = ({ by, byName }: NonNullable<Explanation['paused']>) =>
 });
 export const pausedBy = (paused: NonNullable<Explanation['paused']>): string => personName(whoPaused(paused));
 
-/** The explanation as Markdown, for the Temporal UI's details. */
-export function explanationText(explanation: Explanation): string {
-  const lines = [`**${explanation.state}** — ${explanation.headline}`];
+/**
+ * The explanation as Markdown, for the Temporal UI's details.
+ *
+ * @param escape applied to all text that a user or another program may have written
+ */
+export function explanationText(
+  explanation: Explanation,
+  escape: (text: string) => string = escapeMarkdown,
+): string {
+  const lines = [`**${explanation.state}** — ${escape(explanation.headline)}`];
   for (const { what, since, until, then, toAdd = [] } of explanation.waits) {
     lines.push(
-      `- waits for ${what}, since ${since}${until ? `, until ${until}` : ''}${then ? `; then ${then}` : ''}`,
+      `- waits for ${escape(what)}, since ${since}${until ? `, until ${until}` : ''}${then ? `; then ${escape(then)}` : ''}`,
       ...(toAdd.length === 0 ? [] : [`\`\`\`\n${toAdd.flatMap(zoneFileLines).join('\n')}\n\`\`\``]),
     );
   }
   const { question, paused } = explanation;
   if (paused)
     lines.push(
-      `- paused by ${pausedBy(paused)} at ${paused.since}${paused.reason ? `: ${paused.reason}` : ''}`,
+      `- paused by ${escape(pausedBy(paused))} at ${paused.since}${paused.reason ? `: ${escape(paused.reason)}` : ''}`,
     );
   if (question) {
     // The headline may have its text already; the Temporal UI shows but the first lines.
-    const text = explanation.headline.includes(question.text) ? '' : `asks: ${question.text} — `;
+    const text = explanation.headline.includes(question.text) ? '' : `asks: ${escape(question.text)} — `;
     lines.push(
       `- ${text}answers: ${question.choices.join(', ')}; without one at ${question.deadline}: ${question.default}`,
     );
   }
-  if (explanation.noReturn !== undefined) lines.push(`- cannot be aborted any more: ${explanation.noReturn}`);
+  if (explanation.noReturn !== undefined)
+    lines.push(`- cannot be aborted any more: ${escape(explanation.noReturn)}`);
   if (explanation.youCan.length > 0) lines.push(`- you can: ${explanation.youCan.join(', ')}`);
   // The Temporal UI runs lines together that no empty one parts.
   return lines.join('\n\n');

@@ -25,3 +25,14 @@ const LAST = 100;
 /** @returns how many lines of what is there are wanted, the last ones; undefined for all */
 export const lastLines = ({ tail, since, grep }: LogWish): number | undefined =>
   tail ?? (since === undefined && grep === undefined ? LAST : undefined);
+
+/**
+ * The pattern of `--grep` as a JavaScript expression. journalctl (PCRE2) and VictoriaLogs (RE2) take flags at the start of a
+ * pattern, as in `(?i)error`; JavaScript takes them separately.
+ *
+ * @throws {SyntaxError} if it is not a regular expression
+ */
+export function grepExpression(pattern: string): RegExp {
+  const [prefix = ''] = /^(\(\?[ims]+\))+/.exec(pattern) ?? [];
+  return new RegExp(pattern.slice(prefix.length), [...new Set(prefix.match(/[ims]/g))].join(''));
+}

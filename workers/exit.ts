@@ -3,6 +3,7 @@ import { ClientError, EXIT } from '../connections/errors.ts';
 import { InvalidInput } from '../domain/errors.ts';
 import { reasonOf } from '../domain/reasons/failure.ts';
 import { CacheError } from '../toolchain/cache-folder.ts';
+import { printableLines } from '../domain/printable.ts';
 
 /**
  * Ends a server process that was started as a script. Wrong flags, a wrong context, an unwritable cache and an unreachable Temporal are reported
@@ -16,7 +17,7 @@ export function exitWithError(error: unknown): never {
     if (error.cause instanceof Error) lines.push(`  because: ${reasonOf(error.cause).split('\n')[0]}`);
   }
   if (process.env['ZONEWRIGHT_DEBUG'] === '1') lines.push(inspect(error, { depth: 8 }));
-  process.stderr.write(`${lines.join('\n')}\n`);
+  process.stderr.write(`${printableLines(lines.join('\n'))}\n`);
   process.exit(error instanceof ClientError ? error.exitCode : EXIT.usage);
 }
 

@@ -1,6 +1,7 @@
 /** What workers say: a line of JSON for each thing where others collect it, a sentence on a terminal. Inputs are never part of it. */
 import type { ActivityInterceptorsFactory, LogEntry, LogLevel } from '@temporalio/worker';
 import { reasonOf } from '../domain/reasons/failure.ts';
+import { printableJson, printableMessage } from '../domain/printable.ts';
 
 export interface LogLine {
   readonly level: LogLevel;
@@ -22,13 +23,14 @@ export interface LogLine {
 export function say({ level, message, ...about }: LogLine, at = new Date()): void {
   const time = at.toISOString();
   if (!process.stderr.isTTY) {
-    process.stderr.write(`${JSON.stringify({ time, level, message, ...about })}\n`);
+    process.stderr.write(`${printableJson({ time, level, message, ...about })}\n`);
     return;
   }
   const { error, run: _, ...where } = about;
   const places = Object.entries(where).map(([name, value]) => `${name} ${value}`);
   const place = places.length === 0 ? '' : ` (${places.join(', ')})`;
-  process.stderr.write(`${time.slice(11, 19)} ${level} ${message}${place}${error ? `: ${error}` : ''}\n`);
+  const text = printableMessage(`${message}${place}${error ? `: ${error}` : ''}`);
+  process.stderr.write(`${time.slice(11, 19)} ${level} ${text}\n`);
 }
 
 /** What the SDK notes with its lines; there is more, such as tokens of tasks. */

@@ -3,6 +3,8 @@ import { defaultPayloadConverter, type Payload } from '@temporalio/common';
 import type { temporal } from '@temporalio/proto';
 import type { OperationInput } from '../../domain/operations/row.ts';
 import type { StepView } from '../../domain/explain.ts';
+import { reasonSuffix } from '../../domain/people.ts';
+import { printable } from '../../domain/printable.ts';
 
 type Event = temporal.api.history.v1.IHistoryEvent;
 type Payloads = temporal.api.common.v1.IPayloads | null | undefined;
@@ -23,7 +25,7 @@ export const inputIn = (events: readonly Event[]): Partial<OperationInput> =>
 export function endIn(events: readonly Event[]): string {
   const terminated = events.at(-1)?.workflowExecutionTerminatedEventAttributes;
   if (!terminated) return 'it took longer than it may';
-  return `terminated by ${terminated.identity || 'somebody'}${terminated.reason ? `: ${terminated.reason}` : ''}`;
+  return `terminated by ${printable(terminated.identity || 'somebody')}${reasonSuffix(terminated.reason ?? '')}`;
 }
 
 /** Its steps as far as they came. One that was asked for and never answered may have taken effect: it is `left`. */

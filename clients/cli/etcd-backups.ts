@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { duration, megabytes, table, verb } from '../terminal/output.ts';
 import type { Output } from '../terminal/output.ts';
+import { redactUrls } from '../../domain/url-credentials.ts';
 import { reasonOption } from './operation-options.ts';
 
 export const ZONE = 'e.g. zone03';
@@ -80,7 +81,7 @@ const doubtsOf = ({ backup, state, proofs }: Backup): string[] =>
 async function pin(output: Output, name: string, wanted: string, { reason }: { reason: string }) {
   const { pinBackup } = await import('../etcd/pins.ts');
   const { actor } = await import('../operations/actor.ts');
-  const who = { actor: actor(), reason, at: new Date().toISOString() };
+  const who = { actor: actor(), reason: redactUrls(reason), at: new Date().toISOString() };
   const { zone, backup } = await pinBackup(name, wanted, who);
   output.result(
     { format: 'pinned-backup/1', zone, backup, pinned: true },

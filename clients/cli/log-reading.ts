@@ -3,6 +3,7 @@ import { EXIT, type ExitCode } from '../../connections/errors.ts';
 import { lastLines, type LogLine, type LogWish } from '../../domain/logs.ts';
 import type { Entry } from '../access/pass.ts';
 import type { Output } from '../terminal/output.ts';
+import { printable, printableMessage } from '../../domain/printable.ts';
 
 export interface Reading {
   /** This end of the tunnel. */
@@ -72,4 +73,6 @@ export async function showLines(
   output.result({ format: 'logs/1', zone, lines: shown }, shown.map(textOf).join('\n'));
 }
 
-const textOf = ({ at, from, text }: LogLine): string => `${at.slice(0, 19)} ${from}  ${text}`;
+/** An entry of the journal can have several lines, and a program may end its lines with CR LF. */
+const textOf = ({ at, from, text }: LogLine): string =>
+  `${at.slice(0, 19)} ${printable(from)}  ${printableMessage(text.replace(/\r$/, ''))}`;

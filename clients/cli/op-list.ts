@@ -1,7 +1,6 @@
 /** `zonewright op list` and `op export`: what is at work, and what has been. */
 import type { Command } from 'commander';
 import { InvalidArgumentError, Option } from 'commander';
-import { cut } from '../../domain/cut.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { OPEN_STATES, OUTCOMES } from '../../domain/states.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -9,6 +8,8 @@ import { withTemporal } from '../../connections/session.ts';
 import type { Session } from '../../connections/session.ts';
 import type { OperationFilter, OperationSummary } from '../operations/operations.ts';
 import { durationMs } from '../duration.ts';
+import { cellText, cutToColumns } from '../terminal/columns.ts';
+import { printableJson } from '../../domain/printable.ts';
 import { nameOf, took } from './op-show.ts';
 import { table, verb } from '../terminal/output.ts';
 import type { Output } from '../terminal/output.ts';
@@ -42,7 +43,7 @@ export function addListCommands(op: Command): void {
         const { exportOperations } = await import('../operations/history.ts');
         const all = { ...filter, all: true, limit: Infinity };
         await withTemporal((session) =>
-          exportOperations(session, all, (one) => void process.stdout.write(`${JSON.stringify(one)}\n`)),
+          exportOperations(session, all, (one) => void process.stdout.write(`${printableJson(one)}\n`)),
         );
       }),
     );
@@ -72,7 +73,7 @@ const rowOf = (one: OperationSummary): string[] => [
   one.actor ?? '',
   one.startedAt.slice(0, 19),
   took(one),
-  cut(one.headline ?? '', 70),
+  cutToColumns(cellText(one.headline ?? ''), 70),
 ];
 
 async function list(session: Session, output: Output, filter: OperationFilter): Promise<OperationSummary[]> {

@@ -7,6 +7,7 @@ import type { OperationSummary } from '../operations/operations.ts';
 import type { OperationRecord } from '../operations/records.ts';
 import { withTemporal } from '../../connections/session.ts';
 import type { Session } from '../../connections/session.ts';
+import { printableMessage } from '../../domain/printable.ts';
 import type { TimelineForm } from './op-timeline.ts';
 import { withFollowOptions } from './operation-options.ts';
 import { duration, verb } from '../terminal/output.ts';
@@ -108,7 +109,7 @@ async function showEnded(session: Session, output: Output, operation: OperationS
   const { state, headline: error, decisions } = explanation;
   const failed = state === 'done' ? {} : { error: { message: error } };
   const lines = steps === undefined ? [silent] : tree(steps, output);
-  const ending = state === 'done' ? resultText(result) : `error: ${error}`;
+  const ending = state === 'done' ? resultText(result) : `error: ${printableMessage(error)}`;
   const end = [record === undefined ? '' : UNANSWERED, ending].filter((line) => line !== '');
   output.result(
     {
@@ -150,7 +151,7 @@ async function showRecord(output: Output, record: OperationRecord): Promise<Exit
     ...decisionLines(said),
     FORGOTTEN,
   ];
-  if (record.error !== undefined) lines.push(`error: ${record.error}`);
+  if (record.error !== undefined) lines.push(`error: ${printableMessage(record.error)}`);
   output.result({ format: 'operation/1', operation, steps: record.steps, record }, lines.join('\n'));
   return EXIT.done;
 }

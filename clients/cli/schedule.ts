@@ -5,6 +5,7 @@ import type { ExitCode } from '../../connections/errors.ts';
 import { conclude } from '../terminal/conclude.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { withTemporal } from '../../connections/session.ts';
+import { printable } from '../../domain/printable.ts';
 import { reasonOption, withFollowOptions } from './operation-options.ts';
 import { duration, table, verb } from '../terminal/output.ts';
 import type { Output } from '../terminal/output.ts';
@@ -75,7 +76,7 @@ function detailsText(details: ScheduleDetails): string {
     `started ${taken}; skipped ${skipped} while another was at work; missed ${missed}`,
     ...running.map((operation) => `at work: ${operation}`),
   ];
-  if (note !== '') lines.push(`note: ${note}`);
+  if (note !== '') lines.push(`note: ${printable(note)}`);
   const rows = recent.map(({ operation, at }) => [operation, when(at)]);
   return rows.length === 0
     ? lines.join('\n')

@@ -5,6 +5,8 @@ import { changesText } from '../../domain/services/difference.ts';
 import { instancesText } from '../../domain/services/instances.ts';
 import type { RecordedService } from '../../domain/services/record.ts';
 import type { ExitCode } from '../../connections/errors.ts';
+import { reasonSuffix } from '../../domain/people.ts';
+import { printable } from '../../domain/printable.ts';
 import { addServiceLogs } from './logs.ts';
 import { table, verb } from '../terminal/output.ts';
 import type { Output } from '../terminal/output.ts';
@@ -68,7 +70,7 @@ async function history(output: Output, zone: string, service: string): Promise<v
   const revisions = await readRevisions(context, ground, service);
   const lines = revisions.map(({ revision, at, version, actor, reason, spec }, place) => {
     const changes = changesText(revisions[place - 1]?.spec, spec).map((line) => `    ${line}`);
-    const head = `${revision}  ${at.slice(0, 19)}  ${version}  ${actor}${reason === '' ? '' : `: ${reason}`}`;
+    const head = `${revision}  ${at.slice(0, 19)}  ${version}  ${printable(actor)}${reasonSuffix(reason)}`;
     return [head, ...changes].join('\n');
   });
   output.result(

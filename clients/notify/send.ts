@@ -2,7 +2,8 @@
 import { execFile, type ExecFileException } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { promisify } from 'node:util';
-import { escaped, inline } from '../mrkdwn.ts';
+import { escaped, escapedLine, inline, link, UNPARSED } from '../mrkdwn.ts';
+import { printableMessage } from '../../domain/printable.ts';
 import type { Notification } from './notification.ts';
 import type { Receiver } from './settings.ts';
 
@@ -14,7 +15,8 @@ const run = promisify(execFile);
 /** Returns once the receiver has said that it has it; throws what it said otherwise. */
 export async function send(receiver: Receiver, notification: Notification): Promise<void> {
   const { webhook, key, slackUrl, command } = receiver;
-  if (slackUrl !== undefined) return post(slackUrl, JSON.stringify({ text: inSlack(notification) }));
+  if (slackUrl !== undefined)
+    return post(slackUrl, JSON.stringify({ text: inSlack(notification), ...UNPARSED }));
   const body = JSON.stringify({ format: 'notification/1', ...notification });
   if (webhook !== undefined && key !== undefined)
     return post(webhook.url, body, signedHeaders(key, notification.id, body));
@@ -34,10 +36,10 @@ export async function send(receiver: Receiver, notification: Notification): Prom
 }
 
 /** What happened where, then the operation by the name that commands take, and where to look at it. */
-function inSlack({ environment, text, operation, link }: Notification): string {
-  const said = `*${escaped(environment)}*: ${escaped(text)}`;
+function inSlack({ environment, text, operation, link: url }: Notification): string {
+  const said = `*${escapedLine(environment)}*: ${escaped(printableMessage(text))}`;
   if (operation === undefined) return said;
-  return `${said}\n${inline(operation.id)}${link === undefined ? '' : ` · <${link}|Temporal UI>`}`;
+  return `${said}\n${inline(operation.id)}${url === undefined ? '' : ` · ${link(url, 'Temporal UI')}`}`;
 }
 
 async function post(

@@ -8,6 +8,7 @@ import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
 import { firstRunOf } from '../../domain/operation-id.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { TAKEN_UP_MS } from '../../connections/pollers.ts';
+import { withRedactedReason } from '../../domain/people.ts';
 import { actor } from './actor.ts';
 import { describeWorkflow } from './describe.ts';
 
@@ -45,7 +46,7 @@ export async function controlOperation(
   // It may go on as a new run at any moment.
   const firstExecutionRunId = firstRunOf(operation);
   const handle = client.workflow.getHandle(operation.workflowId, undefined, { firstExecutionRunId });
-  const args: [object] = [{ actor: actor(), ...request }];
+  const args: [object] = [{ actor: actor(), ...withRedactedReason(request) }];
   const send = (patienceMs: number): Promise<string> =>
     client.withDeadline(Date.now() + patienceMs, () =>
       handle.executeUpdate<string, [object]>(control, { args, updateId }),

@@ -5,6 +5,7 @@ import { operationOf, type Run } from '../../domain/operation-id.ts';
 import { operations } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import type { OperationOutcome, OperationState } from '../../domain/states.ts';
+import { queryLiteral } from '../../domain/visibility-query.ts';
 import { describeWorkflow, LAST_RUN } from './describe.ts';
 import { closedState, OUTCOME_TERMS } from './states.ts';
 
@@ -61,21 +62,18 @@ const OPEN = "ExecutionStatus = 'Running'";
 function queryOf({ zone, type, actor: by, state, outcome, since, until, all }: OperationFilter): string {
   const terms = [IS_OPERATION, LAST_RUN];
   const add = (what: string, value: string | undefined) => {
-    if (value !== undefined) terms.push(`${what} = ${quoted(value)}`);
+    if (value !== undefined) terms.push(`${what} = ${queryLiteral(value)}`);
   };
   add(SEARCH_ATTRIBUTES.zone, zone);
   add('WorkflowType', type);
   add(SEARCH_ATTRIBUTES.actor, by);
   if (since !== undefined) terms.push(`(${OPEN} OR CloseTime >= '${since.toISOString()}')`);
   if (until !== undefined) terms.push(`StartTime <= '${until.toISOString()}'`);
-  if (state !== undefined) terms.push(`${OPEN} AND ${SEARCH_ATTRIBUTES.state} = ${quoted(state)}`);
+  if (state !== undefined) terms.push(`${OPEN} AND ${SEARCH_ATTRIBUTES.state} = ${queryLiteral(state)}`);
   else if (outcome !== undefined) terms.push(OUTCOME_TERMS[outcome]);
   else if (all !== true && since === undefined && until === undefined) terms.push(OPEN);
   return terms.join(' AND ');
 }
-
-/** In a visibility query. */
-const quoted = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 
 type Facts = Run &
   Pick<WorkflowExecutionInfo, 'type' | 'status' | 'searchAttributes' | 'startTime' | 'memo'> & {

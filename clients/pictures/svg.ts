@@ -1,5 +1,6 @@
 /** Shapes of which pictures are drawn. Each picture lies on a sheet of its own, so it is read on dark pages as on light ones. */
-import { cut } from '../../domain/cut.ts';
+import { printableLines } from '../../domain/printable.ts';
+import { cellText, columnsOf, cutToColumns } from '../terminal/columns.ts';
 
 export const INK = '#1f2933';
 export const QUIET = '#52606d';
@@ -22,7 +23,14 @@ export const sheet = ({ width, height }: Size, about: string, shapes: readonly s
   ].join('\n');
 
 const ENTITIES: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
-export const escaped = (words: string): string => words.replaceAll(/[&<>"]/g, (one) => ENTITIES[one] ?? one);
+/** XML has no way to write these, nor most control characters. */
+const NOT_IN_XML = /[\p{Cs}\ufffe\uffff]/gu;
+
+/** Text for an element or a quoted attribute of SVG and HTML. */
+export const escaped = (words: string): string =>
+  printableLines(words)
+    .replace(NOT_IN_XML, '\ufffd')
+    .replace(/[&<>"]/g, (one) => ENTITIES[one] ?? one);
 
 /** @param more further attributes, with a space before them */
 export const text = (x: number, y: number, size: number, color: string, words: string, more = ''): string =>
@@ -32,8 +40,9 @@ export const arrow = (path: string, more = ''): string =>
   `<path d="${path}" stroke="${QUIET}" stroke-width="1.6"${more} marker-end="url(#tip)"/>`;
 
 /** How wide words are at most: no font that people have in the place of these is wider than DejaVu Sans. */
-export const widthOf = (words: string, size: number): number => Math.ceil(words.length * size * 0.64);
+export const widthOf = (words: string, size: number): number =>
+  Math.ceil(columnsOf(cellText(words)) * size * 0.64);
 
 /** The words, cut where they are wider than the room that they have. */
 export const fitting = (words: string, size: number, room: number): string =>
-  cut(words, Math.max(1, Math.floor(room / (size * 0.64))));
+  cutToColumns(cellText(words), Math.max(1, Math.floor(room / (size * 0.64))));

@@ -4,6 +4,8 @@ import { operations, type OperationType } from '../../domain/operations.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { escapeMarkdown } from '../../domain/markdown.ts';
+import { personName, reasonSuffix, withRedactedReason } from '../../domain/people.ts';
 import type { Asker } from './start-options.ts';
 
 interface Start {
@@ -42,7 +44,7 @@ export async function startWorkflow(
       staticSummary: summary,
       staticDetails: detailsOf(asker),
       ...(wish === undefined ? {} : { memo: { request: wish } }),
-      args: [{ ...input, ...(approval ? { approvedPlan: hash } : {}), ...asker }],
+      args: [{ ...input, ...(approval ? { approvedPlan: hash } : {}), ...withRedactedReason(asker) }],
     });
   } catch (error) {
     if (!(error instanceof WorkflowExecutionAlreadyStartedError)) throw error;
@@ -53,5 +55,5 @@ export async function startWorkflow(
 }
 
 /** Who asked and why, as Markdown. */
-const detailsOf = ({ actor, actorName, reason }: Asker): string =>
-  `started by ${actorName ? `${actorName} (${actor})` : actor}${reason ? `: ${reason}` : ''}`;
+const detailsOf = (asker: Asker): string =>
+  escapeMarkdown(`started by ${personName(asker)}${reasonSuffix(asker.reason)}`);

@@ -3,6 +3,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { storedSchedule, type KeptSchedule } from '../../domain/schedules.ts';
 import { actor } from '../operations/actor.ts';
 import { mustDescribe } from '../operations/read-schedules.ts';
+import { reasonSuffix } from '../../domain/people.ts';
 
 /**
  * @returns what the zone store is to keep of it
@@ -17,13 +18,13 @@ export async function setPaused(
   const found = await mustDescribe(client, id);
   const { state } = found;
   if (state.paused === paused) {
-    const is = paused ? `paused already${state.note ? `: ${state.note}` : ''}` : 'not paused';
+    const is = paused ? `paused already${reasonSuffix(state.note)}` : 'not paused';
     throw new ClientError(
       EXIT.refused,
       `Cannot ${paused ? 'pause' : 'resume'} schedule "${id}": it is ${is}`,
     );
   }
-  const note = `${paused ? 'paused' : 'resumed'} by ${actor()}${reason === '' ? '' : `: ${reason}`}`;
+  const note = `${paused ? 'paused' : 'resumed'} by ${actor()}${reasonSuffix(reason)}`;
   const handle = client.schedule.getHandle(id);
   await (paused ? handle.pause(note) : handle.unpause(note));
   return { ...storedSchedule(found), paused, note };

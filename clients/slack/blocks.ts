@@ -11,10 +11,11 @@ import {
 import type { OperationState } from '../../domain/states.ts';
 import { isFailing } from '../operations/retries.ts';
 import { drawTree, PLAIN } from '../terminal/progress-tree.ts';
+import { printable } from '../../domain/printable.ts';
 import { buttonsOf } from './buttons.ts';
 import { cut } from '../../domain/cut.ts';
-import { escaped, inline } from '../mrkdwn.ts';
-import { code, cutEscaped, date, person } from './text.ts';
+import { escaped, escapedLine, inline, link, mrkdwn } from '../mrkdwn.ts';
+import { code, cutEscaped, date, person, section } from './text.ts';
 
 export interface View {
   /** With its run. */
@@ -38,10 +39,6 @@ const MARKS: Readonly<Record<OperationState, string>> = {
 };
 
 const LINES = 18;
-const section = (text: string): object => ({
-  type: 'section',
-  text: { type: 'mrkdwn', text: cutEscaped(text, 3_000) },
-});
 
 /** Text for notifications, and the blocks. The same view gives the same blocks, whenever it is drawn. */
 export function messageOf(view: View): { readonly text: string; readonly blocks: object[] } {
@@ -67,12 +64,12 @@ export function messageOf(view: View): { readonly text: string; readonly blocks:
       ...(says.length === 0 ? [] : [section(says.join('\n'))]),
       ...stepsBlock(progress),
       ...(buttons.length === 0 ? [] : [{ type: 'actions', elements: buttons.slice(0, 25) }]),
-      { type: 'context', elements: [{ type: 'mrkdwn', text: aboutText(view) }] },
+      { type: 'context', elements: [mrkdwn(aboutText(view))] },
     ],
   };
 }
 
-const why = (reason: string): string => (reason === '' ? '' : `: ${escaped(reason)}`);
+const why = (reason: string): string => (reason === '' ? '' : `: ${escapedLine(reason)}`);
 
 const waitText = ({ what, since, until, then }: Wait): string =>
   [
@@ -97,11 +94,11 @@ function stepsBlock(progress: Progress | undefined): object[] {
   return [section(code(lines.map((line) => cut(line, 140)).join('\n')))];
 }
 
-function aboutText({ explanation, startedAt, endedAt, link }: View): string {
+function aboutText({ explanation, startedAt, endedAt, link: url }: View): string {
   const parts = [
-    `started by ${person(explanation)} ${date(startedAt)}${why(cut(explanation.reason, 500))}`,
+    `started by ${person(explanation)} ${date(startedAt)}${why(cut(printable(explanation.reason), 500))}`,
     ...(endedAt === undefined ? [] : [`ended ${date(endedAt)}`]),
-    ...(link === undefined ? [] : [`<${link}|Temporal UI>`]),
+    ...(url === undefined ? [] : [link(url, 'Temporal UI')]),
   ];
   return cutEscaped(parts.join(' · '), 2_000);
 }

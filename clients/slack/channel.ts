@@ -1,6 +1,7 @@
 /** Writes to the channel: one request after the other, no faster than Slack takes them. */
 import { webApi } from '@slack/bolt';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { UNPARSED } from '../mrkdwn.ts';
 import { LINE_EVENT, MESSAGE_EVENT } from './memory.ts';
 import type { Remembered } from './memory.ts';
 
@@ -45,6 +46,7 @@ export class Channel {
       this.#slack.chat.update({
         channel: this.#channel,
         ts: about.ts,
+        ...UNPARSED,
         text,
         blocks: blocks as never,
         metadata: metadataOf(about),
@@ -59,7 +61,7 @@ export class Channel {
   }
 
   get #common() {
-    return { channel: this.#channel, unfurl_links: false, unfurl_media: false };
+    return { channel: this.#channel, unfurl_links: false, unfurl_media: false, ...UNPARSED };
   }
 
   async #send<T>(request: () => Promise<T>): Promise<T> {

@@ -8,11 +8,12 @@ import type {
   SlackViewMiddlewareArgs,
   ViewSubmitAction,
 } from '@slack/bolt';
+import { UNPARSED } from '../mrkdwn.ts';
 import { CONTROL_ACTION, wishSchema } from './buttons.ts';
 import { carriedBy, REASON_VIEW, reasonModal, reasonOf } from './modal.ts';
 import { Once } from './once.ts';
 import { DROP_ACTION, refusalText, START_ACTION } from './replies.ts';
-import { cutEscaped } from './text.ts';
+import { section } from './text.ts';
 import { requestId } from './wishes.ts';
 import type { Wishes } from './wishes.ts';
 
@@ -97,6 +98,7 @@ class Handlers {
         channel: wish.channel || this.#channel,
         user: user.id,
         text: answer.text,
+        ...UNPARSED,
       });
     });
   }
@@ -113,5 +115,5 @@ const nameOf = ({
 
 const refused = (error: unknown) => {
   const text = refusalText(error);
-  return { text, blocks: [{ type: 'section', text: { type: 'mrkdwn', text: cutEscaped(text, 3_000) } }] };
+  return { text, blocks: [section(text)] };
 };

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { labelOf, wishSchema } from './buttons.ts';
 import type { Wish } from './buttons.ts';
 import { escaped, inline } from '../mrkdwn.ts';
-import { payload, typed } from './text.ts';
+import { payload, section, typed } from './text.ts';
 import { cut } from '../../domain/cut.ts';
 
 export const REASON_VIEW = 'reason';
@@ -34,7 +34,7 @@ export function reasonModal(wish: Carried): Record<string, unknown> {
     submit: { type: 'plain_text', text: cut(labelOf(wish), 24) },
     close: { type: 'plain_text', text: 'Cancel' },
     blocks: [
-      { type: 'section', text: { type: 'mrkdwn', text: `${what}${CONSEQUENCE[control] ?? ''}` } },
+      section(`${what}${CONSEQUENCE[control] ?? ''}`),
       {
         type: 'input',
         block_id: BLOCK,

@@ -2,7 +2,7 @@
 import { describeError } from '../terminal/failures.ts';
 import type { Startable } from '../requests/request.ts';
 import { escaped, inline } from '../mrkdwn.ts';
-import { code } from './text.ts';
+import { code, section } from './text.ts';
 
 export const START_ACTION = 'start';
 export const DROP_ACTION = 'drop';
@@ -18,7 +18,6 @@ export function refusalText(error: unknown): string {
 
 /** A plan with the button that approves it; `value` comes back with the click. */
 export function planBlocks({ id, question, plan }: Startable, value: string, note?: string): object[] {
-  const section = (text: string): object => ({ type: 'section', text: { type: 'mrkdwn', text } });
   return [
     ...(note === undefined ? [] : [section(note)]),
     section(`*${escaped(question)}*\n${inline(id)}`),

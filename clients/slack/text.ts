@@ -1,10 +1,13 @@
 /** Slack's way of writing: mrkdwn, mentions, dates in the reader's own time zone. */
 import { cut } from '../../domain/cut.ts';
 import type { Decision } from '../../domain/explain.ts';
-import { escaped } from '../mrkdwn.ts';
+import { escaped, escapedLine, mrkdwn } from '../mrkdwn.ts';
 
 /** Text that is escaped already, cut without leaving half of an entity. */
 export const cutEscaped = (text: string, most: number): string => cut(text, most).replace(/&[a-z]*…$/, '…');
+
+/** A block of text that is escaped already, cut to what Slack takes. */
+export const section = (text: string): object => ({ type: 'section', text: mrkdwn(cutEscaped(text, 3_000)) });
 
 /** In a code block. */
 export const code = (text: string, most = 2_800): string => `\`\`\`${cutEscaped(escaped(text), most)}\`\`\``;
@@ -39,4 +42,4 @@ export const slackActor = (user: string): string => `${ACTOR}${user}`;
 export const person = ({ actor, actorName }: Pick<Decision, 'actor' | 'actorName'>): string =>
   /^slack:[UW][A-Z0-9]+$/.test(actor)
     ? `<@${actor.slice(ACTOR.length)}>`
-    : escaped(actorName === undefined ? actor : `${actorName} (${actor})`);
+    : escapedLine(actorName === undefined ? actor : `${actorName} (${actor})`);

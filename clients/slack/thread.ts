@@ -1,6 +1,6 @@
 /** What of an operation is worth a line in its thread: who decided what, what failed, how it ended. */
 import { whoPaused, type Explanation, type Progress } from '../../domain/explain.ts';
-import { escaped, inline } from '../mrkdwn.ts';
+import { escaped, escapedLine, inline } from '../mrkdwn.ts';
 import { code, date, person } from './text.ts';
 
 export interface ThreadLine {
@@ -58,7 +58,7 @@ const decisions = ({ decisions: all }: Explanation): ThreadLine[] =>
   all.map(({ question, choice, reason, at, ...by }) => ({
     key: `decided:${question}:${at}`,
     at,
-    text: `:ballot_box_with_check: ${person(by)} decided ${inline(choice)}${reason === '' ? '' : `: ${escaped(reason)}`}`,
+    text: `:ballot_box_with_check: ${person(by)} decided ${inline(choice)}${reason === '' ? '' : `: ${escapedLine(reason)}`}`,
   }));
 
 const pauses = ({ paused }: Explanation): ThreadLine[] =>
@@ -68,7 +68,7 @@ const pauses = ({ paused }: Explanation): ThreadLine[] =>
         {
           key: `paused:${paused.since}`,
           at: paused.since,
-          text: `:double_vertical_bar: paused by ${person(whoPaused(paused))}${paused.reason === '' ? '' : `: ${escaped(paused.reason)}`}`,
+          text: `:double_vertical_bar: paused by ${person(whoPaused(paused))}${paused.reason === '' ? '' : `: ${escapedLine(paused.reason)}`}`,
         },
       ];
 

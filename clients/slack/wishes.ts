@@ -19,8 +19,8 @@ import type { Carried } from './modal.ts';
 import type { Permissions } from './permissions.ts';
 import type { SlackPolicy } from './policy.ts';
 import { planBlocks } from './replies.ts';
-import { escaped, inline } from '../mrkdwn.ts';
-import { cutEscaped, payload, slackActor } from './text.ts';
+import { escaped, escapedLine, inline } from '../mrkdwn.ts';
+import { cutEscaped, section, payload, slackActor } from './text.ts';
 import { wordsOf } from './words.ts';
 
 export interface Asking {
@@ -81,7 +81,7 @@ export class Wishes {
     }
     await startOnce(this.#session.client, request, asker, wish);
     const done = `Started ${inline(request.id)}: it goes on in <#${this.#policy.channel}>`;
-    return { text: done, blocks: [{ type: 'section', text: { type: 'mrkdwn', text: done } }] };
+    return { text: done, blocks: [section(done)] };
   }
 
   /** @throws {ClientError} when the person may not do this to operations of the type that the message showed */
@@ -137,10 +137,7 @@ export class Wishes {
       ({ question, choice, ...by }) =>
         `${escaped(personName(by))} decided ${inline(choice)} of ${inline(question)}`,
     );
-    const more = [...notes, ...last].map((line) => ({
-      type: 'section',
-      text: { type: 'mrkdwn', text: line },
-    }));
+    const more = [...notes, ...last].map(section);
     return { text, blocks: [...blocks, ...more] };
   }
 
@@ -148,7 +145,7 @@ export class Wishes {
     await this.#permissions.mustBeListed(user);
     const open = await listOperations(this.#session.client, { limit: 30 });
     const lines = open.map(
-      ({ id, type, state, headline = '' }) => `*${state}* ${type} ${inline(id)} ${escaped(headline)}`,
+      ({ id, type, state, headline = '' }) => `*${state}* ${type} ${inline(id)} ${escapedLine(headline)}`,
     );
     return plain(lines.length === 0 ? 'No operation is open' : lines.join('\n'));
   }
@@ -162,5 +159,5 @@ export class Wishes {
 
 export const plain = (text: string): Message => ({
   text: cutEscaped(text, 1_000),
-  blocks: [{ type: 'section', text: { type: 'mrkdwn', text: cutEscaped(text, 3_000) } }],
+  blocks: [section(text)],
 });

@@ -2,6 +2,7 @@
 import { EXIT } from '../../connections/errors.ts';
 import type { ExitCode } from '../../connections/errors.ts';
 import type { OperationFailure } from '../operations/outcome.ts';
+import { printableMessage } from '../../domain/printable.ts';
 import type { Output } from './output.ts';
 
 export interface FollowOptions {
@@ -35,7 +36,7 @@ export function conclude<R>(
     case 'failed':
       output.result({ format: 'outcome/1', ...outcome }, '');
       output.progress(
-        `error: ${outcome.error.message}\n  operation: ${outcome.operation} (${outcome.error.type})`,
+        `error: ${printableMessage(outcome.error.message)}\n  operation: ${outcome.operation} (${outcome.error.type})`,
       );
       return FAILED[outcome.error.type] ?? EXIT.failed;
     case 'running': {

@@ -1,6 +1,7 @@
 /** Asks a person before something is changed; never where nobody can answer. */
 import { createInterface } from 'node:readline/promises';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { printable } from '../../domain/printable.ts';
 import type { Output } from './output.ts';
 
 export interface Confirmation {
@@ -23,7 +24,7 @@ export async function confirm(output: Output, { question, yes }: Confirmation): 
   }
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   try {
-    const answer = await terminal.question(`${question} [y/N] `);
+    const answer = await terminal.question(`${printable(question)} [y/N] `);
     if (!/^y(es)?$/i.test(answer.trim())) throw new ClientError(EXIT.refused, 'Nothing was changed');
   } finally {
     terminal.close();

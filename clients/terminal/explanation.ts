@@ -1,21 +1,22 @@
 /** What an operation says of itself, as lines. */
 import { stringify } from 'yaml';
 import type { Explanation, StepView } from '../../domain/explain.ts';
-import { personName } from '../../domain/people.ts';
+import { personName, reasonSuffix } from '../../domain/people.ts';
 import type { Explained } from '../operations/explain.ts';
 import { moment } from '../../domain/moment.ts';
+import { printable, printableMessage } from '../../domain/printable.ts';
 import { table } from './output.ts';
 import { unpolledLine, waitLines } from './screen.ts';
 
 /** Who wanted it and why. */
 export const startedLine = (explanation: Pick<Explanation, 'actor' | 'actorName' | 'reason'>): string =>
-  `started by ${personName(explanation)}${explanation.reason === '' ? '' : `: ${explanation.reason}`}`;
+  `started by ${personName(explanation)}${reasonSuffix(explanation.reason)}`;
 
 /** What people decided about it. */
 export const decisionLines = ({ decisions }: Pick<Explanation, 'decisions'>): string[] =>
   decisions.map(
     ({ question, choice, at, reason, ...by }) =>
-      `decided: ${question}: ${choice} (${personName(by)}, ${moment(at)}${reason === '' ? '' : `: ${reason}`})`,
+      `decided: ${question}: ${choice} (${personName(by)}, ${moment(at)}${reasonSuffix(reason)})`,
   );
 
 /** What came of it, a line for each thing; nothing where it gives nothing. */
@@ -25,8 +26,8 @@ export const resultText = (result: unknown): string =>
 /** When it was made is not since when it is undone. */
 const stepLine = ({ state, summary, startedAt }: StepView): string =>
   state === 'undoing'
-    ? `being undone: ${summary}`
-    : `at work: ${summary}${startedAt ? ` since ${moment(startedAt)}` : ''}`;
+    ? `being undone: ${printable(summary)}`
+    : `at work: ${printable(summary)}${startedAt ? ` since ${moment(startedAt)}` : ''}`;
 
 /** For whoever has to type them into a form. */
 function recordsToAdd({ waits }: Pick<Explanation, 'waits'>): string[] {
@@ -40,7 +41,8 @@ function recordsToAdd({ waits }: Pick<Explanation, 'waits'>): string[] {
 
 export function explainText(explained: Explained): string {
   const { explanation, from, queue, steps = [], result, unpolled } = explained;
-  const { operation, type, zone, state, headline, youCan } = explanation;
+  const { operation, type, zone, state, youCan } = explanation;
+  const headline = printableMessage(explanation.headline);
   const says = headline === state ? state : `${state}, ${headline}`;
   return [
     `${operation} (${type}${zone === undefined ? '' : `, zone ${zone}`}): ${says}`,

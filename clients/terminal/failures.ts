@@ -5,6 +5,7 @@ import type { FailureType } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/reasons/failure.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { ExitCode } from '../../connections/errors.ts';
+import { printableMessage } from '../../domain/printable.ts';
 import type { FailureReport } from './failure-report.ts';
 import type { Output } from './output.ts';
 
@@ -20,7 +21,7 @@ const EXIT_OF: Partial<Record<FailureType, ExitCode>> = {
 /** Prints the error and returns the exit code; the stack only with `ZONEWRIGHT_DEBUG=1`. */
 export function reportError(error: unknown, output: Output): number {
   const report = describeError(error);
-  const lines = [`error: ${report.message}`];
+  const lines = [`error: ${printableMessage(report.message)}`];
   if (report.expectation !== undefined) lines.push(`  expected: ${report.expectation}`);
   for (const cause of report.causes) lines.push(`  because: ${cause}`);
   if (process.env['ZONEWRIGHT_DEBUG'] === '1') lines.push(inspect(error, { depth: 8 }));

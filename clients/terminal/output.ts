@@ -2,13 +2,14 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Command } from 'commander';
 import type { ExitCode } from '../../connections/errors.ts';
-import { cut } from '../../domain/cut.ts';
+import { printableJson, printableLines } from '../../domain/printable.ts';
 import type { Document } from './documents.ts';
 import type { Presenter } from './presenter.ts';
+import { cellText, columnsOf, cutToColumns, padToColumns } from './columns.ts';
 
 export interface Output {
   readonly json: boolean;
-  /** Characters in a line of the terminal that reads the result; absent where a program does. */
+  /** Columns of the terminal that reads the result; absent where a program does. */
   readonly width?: number | undefined;
   /** The one result of the command: the document with `--json`, else the text. */
   result(document: Document, text: string): void;
@@ -26,9 +27,10 @@ export function outputOf(options: { readonly json?: boolean }): Output {
     json,
     // 0 where nobody knows how wide the terminal is.
     width: process.stdout.columns || undefined,
-    result: (document, text) => write(process.stdout, json ? JSON.stringify(document, null, 2) : text),
-    line: (text) => write(process.stdout, text),
-    progress: (line) => write(process.stderr, line),
+    result: (document, text) =>
+      write(process.stdout, json ? printableJson(document, 2) : printableLines(text)),
+    line: (text) => write(process.stdout, printableLines(text)),
+    progress: (line) => write(process.stderr, printableLines(line)),
   };
 }
 
@@ -57,29 +59,34 @@ const GAP = 2;
 /** Less of a sentence says nothing. */
 const LEAST = 20;
 
+/** Chinese, Japanese and Thai are written without spaces. */
+const isProse = (cell: string): boolean =>
+  /[ \p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Thai}]/u.test(cell);
+
 /**
  * Rows under headings, columns as wide as they need to be. Names, ids and times stay whole, whatever the width: where there is no room,
  * sentences are cut, and then each row takes lines of its own.
  *
- * @param width characters in a line; those of the terminal that reads the result
+ * @param width columns in a line; those of the terminal that reads the result
  */
 export function table(
   head: readonly string[],
-  rows: ReadonlyArray<readonly string[]>,
+  cells: ReadonlyArray<readonly string[]>,
   width = heard.getStore()?.width ?? Infinity,
 ): string {
+  const rows = cells.map((row) => row.map(cellText));
   const widths = head.map((title, at) =>
-    Math.max(title.length, ...rows.map((row) => (row[at] ?? '').length)),
+    Math.max(title.length, ...rows.map((row) => columnsOf(row[at] ?? ''))),
   );
   const spare = width - widths.reduce((total, one) => total + one + GAP, -GAP);
-  const isSentence = widths.map((one, at) => one > LEAST && rows.some((row) => row[at]?.includes(' ')));
+  const isSentence = widths.map((one, at) => one > LEAST && rows.some((row) => isProse(row[at] ?? '')));
   const longest = Math.max(...widths.filter((_, at) => isSentence[at]));
   const shorter = longest + Math.min(0, spare);
   if (spare < 0 && shorter < LEAST) return rows.map((row) => block(head, row, width)).join('\n');
   const shown = widths.map((one, at) => (isSentence[at] && one === longest ? shorter : one));
   const line = (row: readonly string[]): string =>
     row
-      .map((cell, at) => cut(cell, shown[at] ?? 0).padEnd(shown[at] ?? 0))
+      .map((cell, at) => padToColumns(cutToColumns(cell, shown[at] ?? 0), shown[at] ?? 0))
       .join(' '.repeat(GAP))
       .trimEnd();
   return [head.map((title) => title.toUpperCase()), ...rows].map(line).join('\n');
@@ -92,9 +99,9 @@ function block(head: readonly string[], [first = '', ...others]: readonly string
     if (cell === '') continue;
     const title = head[at + 1] ?? '';
     const named = `  ${title === '' ? '' : `${title}: `}${cell}`;
-    const piece = cell.includes(' ') ? cut(named, width) : named;
+    const piece = isProse(cell) ? cutToColumns(named, width) : named;
     const last = lines.at(-1);
-    if (last !== undefined && last.length + piece.length <= width) lines[lines.length - 1] = last + piece;
+    if (last !== undefined && columnsOf(last + piece) <= width) lines[lines.length - 1] = last + piece;
     else lines.push(piece);
   }
   return [first, ...lines].join('\n');

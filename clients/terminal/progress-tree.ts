@@ -1,7 +1,7 @@
 /** Draws the steps of an operation as a tree: groups by the part of a step's name before the slash, with times. */
-import { cut } from '../../domain/cut.ts';
 import type { StepView } from '../../domain/explain.ts';
 import { duration } from './output.ts';
+import { cellText, columnsOf, cutToColumns } from './columns.ts';
 
 export interface Colors {
   readonly green: (text: string) => string;
@@ -18,7 +18,7 @@ export interface TreeOptions {
   readonly now?: number;
   /** Lines that fit; finished groups are folded first, then what waits is left out. */
   readonly maxLines: number;
-  /** Characters that fit into a line; what a step is about is cut for them, what it has made stays whole. */
+  /** Columns that fit into a line; what a step is about is cut for them, what it has made stays whole. */
   readonly width?: number | undefined;
 }
 
@@ -79,20 +79,20 @@ function stepLine(step: StepView, options: TreeOptions, name: string, indent: st
   const { colors, now, width = Infinity } = options;
   const mark = paint(step.state, MARKS[step.state], colors);
   const time = spanOf([step], now);
-  const free = width - indent.length - 2 - name.length;
-  const ends = [step.made ?? '', '…'].map((made) => [time, made].map(apart).join(''));
-  const end = ends.find((text) => text.length <= free) ?? '';
-  const room = free - end.length;
+  const free = width - indent.length - 2 - columnsOf(name);
+  const ends = [cellText(step.made ?? ''), '…'].map((made) => [time, made].map(apart).join(''));
+  const end = ends.find((text) => columnsOf(text) <= free) ?? '';
+  const room = free - columnsOf(end);
   const failure = step.state === 'failed' ? (step.error?.split('\n')[0] ?? '') : '';
   const error = within(apart(failure), room);
-  const about = step.summary === step.step ? '' : within(apart(step.summary), room - error.length);
+  const about = step.summary === step.step ? '' : within(apart(step.summary), room - columnsOf(error));
   return `${indent}${mark} ${name}${about}${colors.dim(end)}${error === '' ? '' : colors.red(error)}`;
 }
 
 const apart = (text: string): string => (text === '' ? '' : `  ${text}`);
 
 /** A few letters say nothing: then none. */
-const within = (text: string, room: number): string => (room < 8 ? '' : cut(text, room));
+const within = (text: string, room: number): string => (room < 8 ? '' : cutToColumns(cellText(text), room));
 
 /** What a group is as a whole: the state of its members that says most. */
 function stateOf(steps: readonly StepView[]): StepView['state'] {

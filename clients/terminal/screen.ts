@@ -5,10 +5,13 @@ import type { Explanation, Question, Retry, StepView } from '../../domain/explai
 import { isFailing } from '../operations/retries.ts';
 import { deadline, moment } from '../../domain/moment.ts';
 import { zoneFileLines } from '../../domain/resources/dns-records.ts';
+import { reasonSuffix } from '../../domain/people.ts';
+import { printableMessage } from '../../domain/printable.ts';
 import { drawTree, MARKS, PLAIN } from './progress-tree.ts';
 import type { Colors } from './progress-tree.ts';
 import { duration } from './output.ts';
 import type { Screen, Shown } from './presenter.ts';
+import { wrapToColumns } from './columns.ts';
 
 const ESC = String.fromCharCode(27);
 
@@ -34,16 +37,14 @@ export function waitLines(explanation: Explanation, at: 'once' | 'every look' = 
   ]);
   lines.push(...progress, ...retries.map((retry) => retryLine(retry, at === 'once')));
   if (paused)
-    lines.push(
-      `paused by ${pausedBy(paused)} at ${moment(paused.since)}${paused.reason ? `: ${paused.reason}` : ''}`,
-    );
+    lines.push(`paused by ${pausedBy(paused)} at ${moment(paused.since)}${reasonSuffix(paused.reason)}`);
   if (question) lines.push(...questionLines(operation, question, when));
-  return lines;
+  return lines.map(printableMessage);
 }
 
 /** What an operation asks, how to answer, and what happens without an answer. */
 export const questionLines = (operation: string, question: Question, when = deadline): string[] => [
-  `asks: ${question.text}`,
+  `asks: ${printableMessage(question.text)}`,
   `answer with: zonewright op decide ${operation} <${question.choices.join('|')}>`,
   `without an answer until ${when(question.deadline)}: ${question.default}`,
 ];
@@ -94,24 +95,11 @@ interface Frame {
 export function picture({ progress, explanation, unpolled }: Shown, frame: Frame): string[] {
   const { colors, now, width, height } = frame;
   const said = [...(explanation ? waitLines(explanation, 'once') : []), ...unpolled.map(unpolledLine)];
-  const waits = said.flatMap((line) => wrapped(line, width)).map((line) => colors.yellow(line));
+  const waits = said.flatMap((line) => wrapToColumns(line, width)).map((line) => colors.yellow(line));
   const tree = progress
     ? drawTree(progress.steps, { colors, now, width, maxLines: Math.max(8, height - waits.length) })
-    : [colors.dim('no worker answers; the operation goes on as soon as one does')];
+    : wrapToColumns('no worker answers; the operation goes on as soon as one does', width).map(colors.dim);
   return [...tree, ...waits].slice(-height);
-}
-
-/** Broken between words, and within one only where it is longer than a line. */
-function wrapped(text: string, width: number): string[] {
-  const lines: string[] = [];
-  for (let rest = `  ${text}`; rest !== '';) {
-    const space = rest.length > width ? rest.lastIndexOf(' ', width) : rest.length;
-    const end = space > 4 ? space : width;
-    lines.push(rest.slice(0, end));
-    const left = rest.slice(end).trimStart();
-    rest = left === '' ? '' : `    ${left}`;
-  }
-  return lines;
 }
 
 class PlainScreen implements Screen {
@@ -147,6 +135,6 @@ class PlainScreen implements Screen {
   }
 
   #write(line: string, at = new Date().toISOString()): void {
-    process.stderr.write(`${at.slice(11, 19)} ${line}\n`);
+    process.stderr.write(`${at.slice(11, 19)} ${printableMessage(line)}\n`);
   }
 }

@@ -7,6 +7,7 @@ import type { MachineView } from '../zones/machines.ts';
 import { watchedLines } from '../zones/watch.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { Unseen } from '../overview/unseen.ts';
+import { printable, printableMessage } from '../../domain/printable.ts';
 import { table } from './output.ts';
 import { releaseLines } from './releases.ts';
 import { questionLines } from './screen.ts';
@@ -24,11 +25,11 @@ export function zoneText(manifest: ZoneManifest, overview: ZoneOverview): string
     ...releaseLines(manifest.zone, overview.releases ?? []),
     ...(services.length > 0 ? ['', servicesTable(services)] : []),
     ...operationLines(overview),
-    ...(problems.length > 0 ? ['', 'wrong:', ...problems.map((one) => `  ${one}`)] : []),
+    ...(problems.length > 0 ? ['', 'wrong:', ...problems.map((one) => `  ${printableMessage(one)}`)] : []),
   ].join('\n');
 }
 
-const fact = (name: string, says: string): string => `${name.padEnd(10)} ${says}`;
+const fact = (name: string, says: string): string => `${name.padEnd(10)} ${printableMessage(says)}`;
 
 function factLines(
   manifest: ZoneManifest,
@@ -94,7 +95,7 @@ const servicesTable = (services: ZoneOverview['services']): string =>
 function operationLines({ operations }: ZoneOverview): string[] {
   if (operations.length === 0) return [];
   const lines = operations.flatMap(({ id, type, state, headline = state, question }) => [
-    `  ${id} (${type}): ${headline}`,
+    `  ${id} (${type}): ${printable(headline)}`,
     ...(question === undefined ? [] : questionLines(id, question).map((line) => `    ${line}`)),
   ]);
   return ['', 'at work:', ...lines];

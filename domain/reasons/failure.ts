@@ -2,6 +2,7 @@
  * The one place that makes a person's sentence out of a failure, whoever threw it: AWS, Kubernetes, gRPC, the network,
  * Temporal, or we. Known by their shape, so that workflows, activities and clients say the same.
  */
+import { redactUrls } from '../url-credentials.ts';
 import { connectionReason } from './connection.ts';
 import { withRemedy } from './remedies.ts';
 
@@ -37,7 +38,9 @@ const TIMEOUTS: Readonly<Record<string, string>> = {
 };
 
 /** Why something failed, in one sentence; what follows in further lines is evidence. */
-export function reasonOf(error: unknown): string {
+export const reasonOf = (error: unknown): string => redactUrls(unredactedReason(error));
+
+function unredactedReason(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { name, message, cause, errors, timeoutType } = error as Thrown;
   const carries = WRAPPERS.has(name) || message === 'fetch failed';

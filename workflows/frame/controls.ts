@@ -1,6 +1,6 @@
 import { ApplicationFailure, setHandler } from '@temporalio/workflow';
 import { controlArgs, decideArgs, pausedBy } from '../../domain/explain.ts';
-import { personName } from '../../domain/people.ts';
+import { personName, reasonSuffix } from '../../domain/people.ts';
 import { hasEnded } from '../../domain/states.ts';
 import type { Account } from './account.ts';
 import {
@@ -27,7 +27,7 @@ export const ABORTED = 'aborted: undoing what was done';
 /** For who has started it, and may be another: ` (bob: superseded by …)`; nothing where no reason was given. */
 export function whyAborted({ decisions }: Account): string {
   const decision = decisions.findLast(({ question }) => question === 'abort');
-  return decision?.reason ? ` (${personName(decision)}: ${decision.reason})` : '';
+  return decision?.reason ? ` (${personName(decision)}${reasonSuffix(decision.reason)})` : '';
 }
 
 /** Answers `explain` and `progress`, and takes pause, resume, abort and decide. What makes no sense now is refused. */

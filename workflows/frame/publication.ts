@@ -21,10 +21,11 @@ export class Publication {
   }
 
   write(explanation: Explanation): void {
-    const text = explanationText(explanation);
+    // Compared without escaping: which changes write the memo is part of recorded histories.
+    const text = explanationText(explanation, String);
     if (text === this.#text) return;
     this.#text = text;
-    setCurrentDetails(text);
+    setCurrentDetails(explanationText(explanation));
     upsertMemo({ explain: explanation });
     if (explanation.state === this.#state) return;
     this.#state = explanation.state;

@@ -2,6 +2,7 @@ import { ApplicationFailure, type ActivityOptions } from '@temporalio/workflow';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { UNREGISTERED_ACTIVITY } from '../../domain/reasons/failure.ts';
 import { PKI_KINDS, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { markdownSummary } from '../../domain/markdown.ts';
 
 /** The task queue that hosts a kind's activities. */
 export function queueOf(kind: Kind, zone: string | undefined): string {
@@ -13,7 +14,8 @@ export function queueOf(kind: Kind, zone: string | undefined): string {
 }
 
 /** Options of an activity on this queue. A border that lacks an activity will still lack it later, so that is not retried. */
-export function onQueue(taskQueue: string, options: ActivityOptions): ActivityOptions {
+export function onQueue(taskQueue: string, given: ActivityOptions): ActivityOptions {
+  const options = given.summary === undefined ? given : { ...given, summary: markdownSummary(given.summary) };
   if (!taskQueue.startsWith(zoneQueue(''))) return { ...options, taskQueue };
   return {
     ...options,

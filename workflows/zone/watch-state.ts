@@ -5,6 +5,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
 import { watchRulesSchema, type Watched } from '../../domain/zone/watch.ts';
 import { machineOffSchema, stateText } from '../../domain/zone/witnesses.ts';
+import { escapeMarkdown } from '../../domain/markdown.ts';
 
 const watchInput = watchRulesSchema.extend({
   zone: z.string().min(1),
@@ -59,7 +60,8 @@ export function sayNews(watched: Watched): void {
 function show({ off, failed, because, unhealthy }: Watched): void {
   const lines = off.map((one) => {
     const why = failed[one.instanceId];
-    return `- ${one.machine} is ${stateText(one)}${why === undefined ? '' : `, and was not replaced: ${why}`}`;
+    return `- ${one.machine} is ${stateText(one)}${why === undefined ? '' : `, and was not replaced: ${escapeMarkdown(why)}`}`;
   });
-  setCurrentDetails([...lines, because, unhealthy].filter(Boolean).join('\n') || 'all machines are on');
+  const notes = [because, unhealthy].flatMap((note) => (note ? [escapeMarkdown(note)] : []));
+  setCurrentDetails([...lines, ...notes].join('\n') || 'all machines are on');
 }
