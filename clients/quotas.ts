@@ -81,9 +81,11 @@ async function quotaUses(aws: Aws, place: Place, needs: Needs): Promise<QuotaUse
     aws.ec2.send(new DescribeAddressesCommand({})),
     countVCpus(aws, needs.instanceTypes),
   ]);
+  // Those that AWS manages, such as a load balancer's, do not count against the quota.
+  const ownAddresses = Addresses.filter(({ ServiceManaged }) => ServiceManaged === undefined);
   const counted = {
     vpcs: { used: ofVpcs, needed: needs.vpcs },
-    addresses: { used: Addresses.length, needed: needs.addresses },
+    addresses: { used: ownAddresses.length, needed: needs.addresses },
     vCpus,
     routes: { used: OTHER_ROUTES + (needs.workers?.there ?? 0), needed: needs.workers?.more ?? 0 },
   };

@@ -24,9 +24,18 @@ export const REGION = new RegExp(
 export const partitionOf = (region: string): string =>
   Object.entries(PARTITIONS).find(([, regions]) => regions.test(region))?.[0] ?? 'aws';
 
-/** What names of AWS's services end in. China has names of its own. */
-export const serviceSuffix = (region: string): string =>
-  partitionOf(region) === 'aws-cn' ? 'amazonaws.com.cn' : 'amazonaws.com';
+const SUFFIXES: Readonly<Record<string, string>> = {
+  'aws-cn': 'amazonaws.com.cn',
+  'aws-eusc': 'amazonaws.eu',
+  'aws-iso': 'c2s.ic.gov',
+  'aws-iso-b': 'sc2s.sgov.gov',
+  'aws-iso-e': 'cloud.adc-e.uk',
+  'aws-iso-f': 'csp.hci.ic.gov',
+};
 
-/** EC2 as trust policies name it. */
-export const ec2Principal = (region: string): string => `ec2.${serviceSuffix(region)}`;
+/** The DNS suffix of AWS's endpoints in a region. */
+export const serviceSuffix = (region: string): string => SUFFIXES[partitionOf(region)] ?? 'amazonaws.com';
+
+/** EC2 as trust policies name it. That is not always its endpoint's suffix. */
+export const ec2Principal = (region: string): string =>
+  partitionOf(region) === 'aws-cn' ? 'ec2.amazonaws.com.cn' : 'ec2.amazonaws.com';

@@ -66,7 +66,9 @@ async function open(folder: string): Promise<void> {
     awsEndpoint: `http://${AWS_SERVICE_ADDRESS}`,
     temporal: `${TEMPORAL_SERVICE_ADDRESS}:7233`,
   });
-  front.registerSourceImage(state.sourceImageName, image);
+  // The second name is of the form that Debian's images have, so that a context without `sourceImage` finds it.
+  for (const name of [state.sourceImageName, 'debian-12-amd64-20260101-0001'])
+    front.registerSourceImage(name, image);
   // Whoever waits for the front finds everything there once it answers.
   for (const { host, port } of settings.listen) await front.listen(host, port);
 }

@@ -63,6 +63,6 @@ export function meaningOf({ name, message, $metadata }: AwsAnswer): Meaning {
   const code = answerCode(name);
   const rule = RULES.find(([, codes, words]) => codes.test(code) && (words?.test(message) ?? true));
   if (rule) return rule[0];
-  if (remedyOf(code) !== undefined) return 'ask';
+  if (remedyOf(code, message) !== undefined) return 'ask';
   return ($metadata.httpStatusCode ?? 0) >= 500 ? 'retry' : 'final';
 }

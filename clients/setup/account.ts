@@ -39,7 +39,7 @@ export interface SetupDocument {
   readonly nameServers?: readonly string[];
 }
 
-/** @throws {InvalidInput} where the account is set up for another store */
+/** @throws {InvalidInput} if the account is set up for another store, or cannot use the context's bucket */
 export async function setupOf(
   cloudFormation: CloudFormationClient,
   aws: AwsClients,
@@ -49,13 +49,15 @@ export async function setupOf(
   const { domain } = context.environment;
   const { accountId } = await callerOf(aws);
   const stack = await settledStack(cloudFormation, STACK);
+  const isStoreThere = await hasStore(aws, context, accountId);
   const other = stack?.Outputs?.find(({ OutputKey }) => OutputKey === 'Bucket')?.OutputValue ?? bucket;
-  if (other !== bucket) {
+  // An earlier release may have recorded a bucket that the account could never use.
+  if (other !== bucket && (await bucketStatus(aws, other, accountId)) === 'own') {
     const expected = `"${other}", which account ${accountId} is set up for; another environment takes an account of its own`;
     throw new InvalidInput(`context "${context.name}"`, [{ path: 'store.bucket', value: bucket, expected }]);
   }
   const own = stack === undefined ? [] : await partsOf(cloudFormation);
-  const found = await presentIn(aws, bucket, domain);
+  const found = await presentIn(aws, isStoreThere, domain);
   const present = found.filter((one) => !own.includes(one));
   const template = accountStack({ region: context.aws.region, accountId, bucket, domain, present });
   return { accountId, template, present };
@@ -74,9 +76,9 @@ async function partsOf(aws: CloudFormationClient): Promise<(string | undefined)[
   return StackResources.map(({ LogicalResourceId }) => LogicalResourceId);
 }
 
-async function presentIn(aws: AwsClients, Bucket: string, domain: string): Promise<Lasting[]> {
+async function presentIn(aws: AwsClients, isStoreThere: boolean, domain: string): Promise<Lasting[]> {
   const looks: Readonly<Record<Lasting, Promise<boolean>>> = {
-    Store: isThere(aws.s3.send(new HeadBucketCommand({ Bucket }))),
+    Store: Promise.resolve(isStoreThere),
     SealingKey: isThere(aws.kms.send(new DescribeKeyCommand({ KeyId: SEALING_KEY }))),
     Domain: hostedZoneOf(aws, domain).then((id) => id !== undefined),
   };
@@ -92,10 +94,36 @@ async function isThere(look: Promise<unknown>): Promise<boolean> {
     return true;
   } catch (error) {
     if (error instanceof NotFoundException) return false;
-    if (error instanceof S3ServiceException && error.$metadata.httpStatusCode === 404) return false;
-    // Somebody else's, or in another region: "zonewright doctor" says so.
-    if (error instanceof S3ServiceException && [301, 403].includes(error.$metadata.httpStatusCode ?? 0))
-      return true;
+    throw error;
+  }
+}
+
+/** @throws {InvalidInput} if the bucket's name is taken by another account, or by a bucket in another region */
+async function hasStore(aws: AwsClients, context: ZonewrightContext, accountId: string): Promise<boolean> {
+  const { bucket } = context.store;
+  const status = await bucketStatus(aws, bucket, accountId);
+  if (status === 'own' || status === 'missing') return status === 'own';
+  const expected =
+    status === 'forbidden'
+      ? 'another name: bucket names are global, and another account owns it or you may not list it'
+      : `a bucket in "${context.aws.region}", or another name: this one is in another region`;
+  throw new InvalidInput(`context "${context.name}"`, [{ path: 'store.bucket', value: bucket, expected }]);
+}
+
+const BUCKET_STATUSES = { 301: 'other region', 403: 'forbidden', 404: 'missing' } as const;
+
+async function bucketStatus(
+  { s3 }: AwsClients,
+  Bucket: string,
+  ExpectedBucketOwner: string,
+): Promise<'own' | (typeof BUCKET_STATUSES)[keyof typeof BUCKET_STATUSES]> {
+  try {
+    await s3.send(new HeadBucketCommand({ Bucket, ExpectedBucketOwner }));
+    return 'own';
+  } catch (error) {
+    // The answer to a HEAD has no body, and hence no code.
+    const status = error instanceof S3ServiceException ? error.$metadata.httpStatusCode : undefined;
+    if (status === 301 || status === 403 || status === 404) return BUCKET_STATUSES[status];
     throw error;
   }
 }

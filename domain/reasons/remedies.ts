@@ -6,8 +6,18 @@ const SUFFIX = /Exception$/;
 /** The code of an answer as AWS writes it: `DeleteConflict`, also where the SDK says `DeleteConflictException`. */
 export const answerCode = (name: string): string => name.replace(SUFFIX, '');
 
-/** By code; the first that fits. */
-const REMEDIES: readonly (readonly [RegExp, string])[] = [
+/** The first that fits. A code that has several meanings is told apart by the words of its message. */
+const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp])[] = [
+  [
+    /^InvalidParameterCombination$/,
+    "The account is on AWS's free plan, which starts only a few small instance types: upgrade it to the paid plan",
+    /Free Tier/i,
+  ],
+  [
+    /^OperationNotPermitted$/,
+    'AWS blocks load balancers in many new accounts: ask AWS Support to lift that, or leave load balancers out of the zone file',
+    /does not support creating load balancers/i,
+  ],
   [
     /^(Vcpu|Instance)LimitExceeded$/,
     'Ask for more vCPUs in Service Quotas (Amazon EC2, running on-demand instances), or take smaller machines',
@@ -35,7 +45,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
   ],
   [/^Unsupported$/, 'Take an instance type that this availability zone has'],
   [/^InsufficientFreeAddressesInSubnet$/, 'The subnet is full: remove machines that are no longer needed'],
-  [/^OperationNotPermitted$/, 'Somebody protects it: take the protection away'],
+  [/^OperationNotPermitted$/, 'Turn off its termination or deletion protection'],
   [/^RequestTimeTooSkewed$/, 'Set the clock of the computer that asks'],
   [
     /^(UnauthorizedOperation|AccessDenied|AuthFailure|RequestExpired|ExpiredToken|InvalidToken|InvalidClientTokenId|InvalidAccessKeyId|UnrecognizedClient|SignatureDoesNotMatch|MissingAuthenticationToken)$/,
@@ -44,11 +54,11 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** One sentence without its full stop; undefined where a person can do nothing. */
-export const remedyOf = (code: string): string | undefined =>
-  REMEDIES.find(([codes]) => codes.test(answerCode(code)))?.[1];
+export const remedyOf = (code: string, message = ''): string | undefined =>
+  REMEDIES.find(([codes, , words]) => codes.test(answerCode(code)) && (words?.test(message) ?? true))?.[1];
 
 /** What was said, and what a person can do about it. */
 export function withRemedy(said: string, code: string): string {
-  const remedy = remedyOf(code);
+  const remedy = remedyOf(code, said);
   return remedy === undefined ? said : `${said.replace(/[.\s]+$/, '')}. ${remedy}, then try again.`;
 }

@@ -9,6 +9,7 @@ interface Balancer {
   readonly node: BalancerNode;
   readonly interfaceId: string;
   readonly dnsName: string;
+  readonly publicIp: string;
   readonly activeAt: number;
 }
 
@@ -35,6 +36,10 @@ export class Balancers {
     return itemsOf(await this.#world.emulator.ask('elasticloadbalancing', action, params), set);
   }
 
+  get addresses(): string[] {
+    return [...this.#all.values()].map(({ publicIp }) => publicIp);
+  }
+
   stateOf = (arn: string): string =>
     Date.now() < (this.#all.get(arn)?.activeAt ?? Infinity) ? 'provisioning' : 'active';
 
@@ -55,7 +60,7 @@ export class Balancers {
     world.route53.store.balancers.set(dnsName, publicIp);
     await world.mirror.apply(['networkInterfaceSet']);
     const node = this.#start(world.network.machineNamespace(interfaceId));
-    this.#all.set(arn, { node, interfaceId, dnsName, activeAt: Date.now() + world.delays.natMs });
+    this.#all.set(arn, { node, interfaceId, dnsName, publicIp, activeAt: Date.now() + world.delays.natMs });
   }
 
   /** Its interface stays for a while, and keeps subnet, group and gateway from being deleted. */

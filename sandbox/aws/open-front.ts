@@ -19,6 +19,7 @@ import { NatGateways } from './nat-gateways.ts';
 import { NetworkMirror } from './network-mirror.ts';
 import type { Profile } from './profiles.ts';
 import { Route53 } from './route53/service.ts';
+import { cloudFormation } from './rules/cloudformation.ts';
 import { rulesOf } from './rules/index.ts';
 import { simulations } from './rules/simulations.ts';
 import { S3Server } from './s3-server.ts';
@@ -92,7 +93,12 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
   };
   const front: Front = new Front({
     ...{ world, identities, access, faults, stale, log },
-    rules: [options.watch ?? [], simulations(world, access), rulesOf(world)].flat(),
+    rules: [
+      options.watch ?? [],
+      simulations(world, access),
+      cloudFormation({ region, credentials: options.admin }),
+      rulesOf(world),
+    ].flat(),
     s3: { identities, access, faults, server, settings, copyBytes: options.profile.copyBytes },
     control: (request, response) => control(controlParts, request, response),
   });

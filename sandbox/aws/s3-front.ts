@@ -44,6 +44,7 @@ export async function answerS3(
   passage.action = operation.name;
   const identity = verify(parts.identities, passage, claim, request);
   passage.identity = identity;
+  if (refuseForeign(operation, request, response)) return;
   requireOwner(identity, request);
   const effects = parts.faults.strike('s3', operation.name, (name) =>
     name === 'bucket' ? operation.bucket : name === 'key' ? operation.key : (query.get(name) ?? undefined),
@@ -75,8 +76,37 @@ export async function answerS3(
   await reply(parts, passage, operation, answer, response);
 }
 
+/** Bucket names are global, so some are taken. */
+export const FOREIGN_BUCKETS = {
+  private: 'backups',
+  public: 'public-data',
+  otherRegion: 'zones-in-ireland',
+} as const;
+
 /**
- * Every bucket here is of the one account that there is; the S3 server knows another owner.
+ * https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadBucket.html
+ *
+ * @returns true if it has answered
+ */
+function refuseForeign(
+  { bucket, name }: S3Operation,
+  { headers }: IncomingMessage,
+  response: ServerResponse,
+): boolean {
+  if (bucket === FOREIGN_BUCKETS.otherRegion)
+    throw new AwsError('PermanentRedirect', 'The bucket must be addressed using its own endpoint.', 301);
+  if (bucket !== FOREIGN_BUCKETS.private && bucket !== FOREIGN_BUCKETS.public) return false;
+  const isAllowed =
+    bucket === FOREIGN_BUCKETS.public &&
+    name === 'HeadBucket' &&
+    headers['x-amz-expected-bucket-owner'] === undefined;
+  if (!isAllowed) throw new AwsError('AccessDenied', 'Access Denied', 403);
+  response.writeHead(200).end();
+  return true;
+}
+
+/**
+ * Every other bucket here is of the one account that there is; the S3 server knows another owner.
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucket-owner-condition.html
  */
 function requireOwner({ arn }: Identity, { headers }: IncomingMessage): void {

@@ -103,6 +103,7 @@ export const GATE_FILES = {
     'test/services/hollow.test.ts': 1,
     'test/system/installed-package.test.ts': 8,
     'test/system/upgrade-from-0.1.0.test.ts': 16,
+    'test/system/aws-guide.test.ts': 6,
     'test/system/real-kernel.test.ts': 12,
     'test/system/upgrade-from-0.2.0.test.ts': 11,
     'test/operations/hostile.test.ts': 5,

@@ -21,8 +21,9 @@ export function loadBalancers(world: World): Rule {
   const balancers = new Balancers(world, world.startBalancer);
   return {
     name: 'load-balancers',
-    actions: ['elasticloadbalancing:*'],
+    actions: ['elasticloadbalancing:*', 'ec2:DescribeAddresses'],
     async apply(call, next) {
+      if (call.service === 'ec2') return withManagedAddresses(balancers, call, await next(call));
       const answer = isRead(call.action)
         ? await next(call)
         : await world.ec2Lock.run(() => change(world, balancers, call, next));
@@ -38,6 +39,20 @@ export function loadBalancers(world: World): Rule {
       return answer;
     },
   };
+}
+
+/**
+ * EC2 lists the addresses of load balancers with the account's own. They have no tags, and no filter that zonewright uses matches them.
+ * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Address.html
+ */
+function withManagedAddresses(balancers: Balancers, { params, identity }: Call, answer: Answer): Answer {
+  const isFiltered = [...params.keys()].some((key) => /^(Filter|AllocationId|PublicIp)\./.test(key));
+  // The sandbox's own reads count what a quota counts.
+  if (isFiltered || identity.arn === 'internal' || answer.document === undefined) return answer;
+  const { fields } = answer.document;
+  const managed = balancers.addresses.map((publicIp) => ({ publicIp, domain: 'vpc', serviceManaged: 'nlb' }));
+  fields['addressesSet'] = { item: [...itemsOf(fields, 'addressesSet'), ...managed] };
+  return answer;
 }
 
 const resultOf = ({ action }: Call, { document }: Answer) => objectOf(document?.fields, `${action}Result`);

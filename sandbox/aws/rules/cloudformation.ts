@@ -1,0 +1,154 @@
+/**
+ * Enough of CloudFormation for a first `zonewright aws setup`: change sets that create a stack. The emulator's own would put the
+ * bucket and the hosted zone where the sandbox does not serve them. Stacks cannot be updated, and a failure is not rolled back.
+ * https://docs.aws.amazon.com/AWSCloudFormation/latest/APIReference/API_CreateChangeSet.html
+ */
+import { randomUUID } from 'node:crypto';
+import { AwsError, structuresOf, type Call, type Rule } from '../call.ts';
+import type { StackConnection } from '../stack-resources.ts';
+import { StackCreation, type Template } from '../stack-template.ts';
+import type { XmlObject } from '../xml.ts';
+
+interface ChangeSet {
+  readonly stack: string;
+  readonly body: string;
+  readonly parameters: Readonly<Record<string, string>>;
+}
+
+interface Stack {
+  status: string;
+  body?: string;
+  readonly resources: XmlObject[];
+  readonly outputs: XmlObject[];
+  /** Newest first. */
+  readonly events: XmlObject[];
+}
+
+type Account = Omit<StackConnection, 'endpoint'>;
+
+export function cloudFormation(account: Account): Rule {
+  const service = new CloudFormation(account);
+  return {
+    name: 'cloudformation',
+    actions: ['cloudformation:*'],
+    async apply(call) {
+      const result = await service.answer(call);
+      const fields = { [`${call.action}Result`]: result };
+      return { status: 200, headers: {}, document: { name: `${call.action}Response`, fields } };
+    },
+  };
+}
+
+class CloudFormation {
+  readonly #account: Account;
+  readonly #stacks = new Map<string, Stack>();
+  readonly #changeSets = new Map<string, ChangeSet>();
+
+  constructor(account: Account) {
+    this.#account = account;
+  }
+
+  async answer({ action, params, headers }: Call): Promise<XmlObject> {
+    const name = params.get('StackName') ?? '';
+    const id = params.get('ChangeSetName') ?? '';
+    switch (action) {
+      case 'CreateChangeSet':
+        return this.#createChangeSet(name, params);
+      case 'DescribeChangeSet':
+        return this.#describeChangeSet(this.#changeSet(id));
+      case 'ExecuteChangeSet':
+        return this.#execute(this.#changeSet(id), `http://${headers.host}`);
+      case 'DeleteChangeSet':
+        this.#changeSets.delete(id);
+        return {};
+      case 'DeleteStack':
+        this.#stacks.delete(name);
+        return {};
+      case 'DescribeStacks': {
+        const { status, outputs } = this.#stack(name);
+        return {
+          Stacks: {
+            member: [{ StackId: name, StackName: name, StackStatus: status, Outputs: { member: outputs } }],
+          },
+        };
+      }
+      case 'DescribeStackEvents':
+        return { StackEvents: { member: this.#stack(name).events } };
+      case 'DescribeStackResources':
+        return { StackResources: { member: this.#stack(name).resources } };
+      default:
+        throw new AwsError('NotImplemented', `The sandbox does not serve ${action}`, 501);
+    }
+  }
+
+  #createChangeSet(stack: string, params: URLSearchParams): XmlObject {
+    if (params.get('ChangeSetType') === 'CREATE')
+      this.#stacks.set(stack, { status: 'REVIEW_IN_PROGRESS', resources: [], outputs: [], events: [] });
+    const given = structuresOf(params, 'Parameters.member').filter((one) => one.has('ParameterValue'));
+    const parameters = Object.fromEntries(
+      given.map((one) => [one.get('ParameterKey') ?? '', one.get('ParameterValue') ?? '']),
+    );
+    const Id = randomUUID();
+    this.#changeSets.set(Id, { stack, body: params.get('TemplateBody') ?? '', parameters });
+    return { Id, StackId: stack };
+  }
+
+  #describeChangeSet({ stack, body, parameters }: ChangeSet): XmlObject {
+    const { body: deployed } = this.#stack(stack);
+    if (deployed === body && Object.keys(parameters).length === 0)
+      return { Status: 'FAILED', StatusReason: "The submitted information didn't contain changes." };
+    if (deployed !== undefined)
+      return { Status: 'FAILED', StatusReason: 'The sandbox cannot update a stack.' };
+    const member = Object.entries((JSON.parse(body) as Template).Resources).map(([name, { Type }]) => ({
+      Type: 'Resource',
+      ResourceChange: { Action: 'Add', LogicalResourceId: name, ResourceType: Type },
+    }));
+    return { Status: 'CREATE_COMPLETE', Changes: { member } };
+  }
+
+  async #execute({ stack: name, body, parameters }: ChangeSet, endpoint: string): Promise<XmlObject> {
+    const stack = this.#stack(name);
+    const template = JSON.parse(body) as Template;
+    const { region, credentials } = this.#account;
+    // The SDK writes into the credentials that it is given.
+    const creation = new StackCreation(template, parameters, {
+      region,
+      endpoint,
+      credentials: { ...credentials },
+    });
+    for (const [LogicalResourceId, { Type: ResourceType }] of Object.entries(template.Resources)) {
+      const event = { EventId: randomUUID(), LogicalResourceId, ResourceType };
+      try {
+        const { ref } = await creation.create(LogicalResourceId);
+        stack.resources.push({ LogicalResourceId, ResourceType, PhysicalResourceId: ref });
+        stack.events.unshift({ ...event, ResourceStatus: 'CREATE_COMPLETE' });
+      } catch (error) {
+        stack.events.unshift({
+          ...event,
+          ResourceStatus: 'CREATE_FAILED',
+          ResourceStatusReason: String(error),
+        });
+        stack.status = 'CREATE_FAILED';
+        return {};
+      }
+    }
+    for (const [OutputKey, { Value }] of Object.entries(template.Outputs ?? {}))
+      stack.outputs.push({ OutputKey, OutputValue: (await creation.evaluate(Value)) as string });
+    stack.body = body;
+    stack.status = 'CREATE_COMPLETE';
+    return {};
+  }
+
+  #stack(name: string): Stack {
+    const stack = this.#stacks.get(name);
+    if (stack === undefined) throw new AwsError('ValidationError', `Stack with id ${name} does not exist`);
+    return stack;
+  }
+
+  #changeSet(id: string): ChangeSet {
+    const changeSet = this.#changeSets.get(id);
+    if (changeSet === undefined)
+      throw new AwsError('ChangeSetNotFound', `ChangeSet [${id}] does not exist`, 404);
+    return changeSet;
+  }
+}

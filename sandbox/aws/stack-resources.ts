@@ -1,0 +1,106 @@
+/**
+ * The CloudFormation resource types of zonewright's account stack, created through the sandbox's own APIs.
+ * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-template-resource-type-ref.html
+ */
+import { randomUUID } from 'node:crypto';
+import { IAM } from '@aws-sdk/client-iam';
+import { KMS } from '@aws-sdk/client-kms';
+import { Route53 } from '@aws-sdk/client-route-53';
+import { S3, type PublicAccessBlockConfiguration, type VersioningConfiguration } from '@aws-sdk/client-s3';
+
+export interface StackConnection {
+  readonly region: string;
+  readonly endpoint: string;
+  readonly credentials: { readonly accessKeyId: string; readonly secretAccessKey: string };
+}
+
+/** What `Ref` and `Fn::GetAtt` return. */
+export interface Created {
+  readonly ref: string;
+  readonly attributes?: Readonly<Record<string, unknown>>;
+}
+
+type Properties = Readonly<Record<string, unknown>>;
+type Create = (properties: Properties, connection: StackConnection) => Promise<Created>;
+
+async function using<C extends { destroy(): void }, T>(
+  client: C,
+  body: (client: C) => Promise<T>,
+): Promise<T> {
+  try {
+    return await body(client);
+  } finally {
+    client.destroy();
+  }
+}
+
+const s3At = (connection: StackConnection): S3 => new S3({ ...connection, forcePathStyle: true });
+
+export const STACK_RESOURCES: Readonly<Record<string, Create>> = {
+  // The sandbox's buckets have the default encryption that the template asks for.
+  'AWS::S3::Bucket': (properties, connection) =>
+    using(s3At(connection), async (s3) => {
+      const Bucket = properties['BucketName'] as string;
+      await s3.createBucket({ Bucket });
+      await s3.putBucketVersioning({
+        Bucket,
+        VersioningConfiguration: properties['VersioningConfiguration'] as VersioningConfiguration,
+      });
+      await s3.putPublicAccessBlock({
+        Bucket,
+        PublicAccessBlockConfiguration: properties[
+          'PublicAccessBlockConfiguration'
+        ] as PublicAccessBlockConfiguration,
+      });
+      return { ref: Bucket };
+    }),
+  'AWS::S3::BucketPolicy': ({ Bucket, PolicyDocument }, connection) =>
+    using(s3At(connection), async (s3) => {
+      await s3.putBucketPolicy({ Bucket: Bucket as string, Policy: JSON.stringify(PolicyDocument) });
+      return { ref: Bucket as string };
+    }),
+  'AWS::KMS::Key': ({ Description }, connection) =>
+    using(new KMS(connection), async (kms) => {
+      const { KeyMetadata } = await kms.createKey({ Description: Description as string });
+      return { ref: KeyMetadata?.KeyId ?? '' };
+    }),
+  'AWS::KMS::Alias': ({ AliasName, TargetKeyId }, connection) =>
+    using(new KMS(connection), async (kms) => {
+      await kms.createAlias({ AliasName: AliasName as string, TargetKeyId: TargetKeyId as string });
+      return { ref: AliasName as string };
+    }),
+  'AWS::Route53::HostedZone': ({ Name }, connection) =>
+    using(new Route53(connection), async (route53) => {
+      const made = await route53.createHostedZone({ Name: Name as string, CallerReference: randomUUID() });
+      const ref = made.HostedZone?.Id?.replace('/hostedzone/', '') ?? '';
+      return { ref, attributes: { NameServers: made.DelegationSet?.NameServers } };
+    }),
+  'AWS::IAM::ManagedPolicy': ({ ManagedPolicyName, Path, PolicyDocument }, connection) =>
+    using(new IAM(connection), async (iam) => {
+      const { Policy } = await iam.createPolicy({
+        PolicyName: ManagedPolicyName as string,
+        Path: Path as string,
+        PolicyDocument: JSON.stringify(PolicyDocument),
+      });
+      return { ref: Policy?.Arn ?? '' };
+    }),
+  'AWS::IAM::Role': (
+    { RoleName: name, AssumeRolePolicyDocument: trust, ManagedPolicyArns = [] },
+    connection,
+  ) =>
+    using(new IAM(connection), async (iam) => {
+      const RoleName = name as string;
+      await iam.createRole({ RoleName, AssumeRolePolicyDocument: JSON.stringify(trust) });
+      for (const PolicyArn of ManagedPolicyArns as string[])
+        await iam.attachRolePolicy({ RoleName, PolicyArn });
+      return { ref: RoleName };
+    }),
+  'AWS::IAM::InstanceProfile': ({ InstanceProfileName: name, Roles }, connection) =>
+    using(new IAM(connection), async (iam) => {
+      const InstanceProfileName = name as string;
+      await iam.createInstanceProfile({ InstanceProfileName });
+      for (const RoleName of Roles as string[])
+        await iam.addRoleToInstanceProfile({ InstanceProfileName, RoleName });
+      return { ref: InstanceProfileName };
+    }),
+};

@@ -1,0 +1,108 @@
+/** What a new or shared AWS account does to `aws setup` and to the quota check. */
+import assert from 'node:assert/strict';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, test, type TestContext } from 'node:test';
+import { CloudFormationClient } from '@aws-sdk/client-cloudformation';
+import {
+  AllocateAddressCommand,
+  AttachInternetGatewayCommand,
+  CreateInternetGatewayCommand,
+  CreateSubnetCommand,
+  CreateVpcCommand,
+  DescribeAddressesCommand,
+} from '@aws-sdk/client-ec2';
+import {
+  CreateLoadBalancerCommand,
+  ElasticLoadBalancingV2Client,
+} from '@aws-sdk/client-elastic-load-balancing-v2';
+import { stringify } from 'yaml';
+import { quotaIssues } from '../../clients/quotas.ts';
+import { carryOutChanges, proposeChanges, settledStack } from '../../clients/setup/change-set.ts';
+import { withAws } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { STACK } from '../../domain/account-stack.ts';
+import { FOREIGN_BUCKETS } from '../../sandbox/aws/s3-front.ts';
+import { ADMIN, REGION, startFront, type TestFront } from '../sandbox/aws-front.ts';
+import { freshPerson } from './cli.ts';
+import { ranAs } from './in-process.ts';
+
+let front: TestFront;
+let cloudFormation: CloudFormationClient;
+const connection = () => ({ region: REGION, endpoint: front.url, credentials: { ...ADMIN } });
+before(async () => {
+  front = await startFront();
+  cloudFormation = new CloudFormationClient(connection());
+});
+after(async () => {
+  cloudFormation.destroy();
+  await front[Symbol.asyncDispose]();
+});
+
+const contextOf = (bucket: string) => ({
+  aws: connection(),
+  temporal: { address: '127.0.0.1:1', namespace: 'dev' },
+  store: { bucket },
+  environment: { name: 'prod', domain: 'prod.example.com' },
+});
+
+function setUp(t: TestContext, bucket: string, ...flags: string[]) {
+  const { env } = freshPerson(t);
+  const folder = join(env['ZONEWRIGHT_HOME'] ?? assert.fail(), 'contexts');
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, 'prod.yaml'), stringify(contextOf(bucket)));
+  return ranAs({ ...env, ZONEWRIGHT_CONTEXT: 'prod' }, 'aws', 'setup', ...flags);
+}
+
+for (const [bucket, expected] of [
+  [FOREIGN_BUCKETS.private, /another account owns it/],
+  [FOREIGN_BUCKETS.public, /another account owns it/],
+  [FOREIGN_BUCKETS.otherRegion, /a bucket in "us-east-1"/],
+] as const)
+  test(`setup refuses the bucket "${bucket}" before it creates a stack`, async (t) => {
+    const { code, stderr } = await setUp(t, bucket, '--yes');
+    assert.equal(code, 2, stderr);
+    assert.match(stderr, new RegExp(`store\\.bucket: "${bucket}"`));
+    assert.match(stderr, expected);
+    assert.equal(await settledStack(cloudFormation, STACK), undefined);
+  });
+
+test("a stack that an earlier release set up for a stranger's bucket can be given another one", async (t) => {
+  const template = { Resources: {}, Outputs: { Bucket: { Value: FOREIGN_BUCKETS.private } } };
+  const Resources = { Key: { Type: 'AWS::KMS::Key', Properties: { Description: 'any' } } };
+  const proposed = await proposeChanges(cloudFormation, STACK, {
+    template: { ...template, Resources },
+    parameters: {},
+  });
+  await carryOutChanges(cloudFormation, proposed, () => undefined);
+  const { code, stdout, stderr } = await setUp(t, 'our-own-store', '--template');
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /"BucketName": "our-own-store"/);
+});
+
+test('addresses of load balancers do not count against the Elastic IP quota', async () => {
+  const { ec2 } = front;
+  const VpcId = (await ec2.send(new CreateVpcCommand({ CidrBlock: '10.0.0.0/16' }))).Vpc?.VpcId;
+  const { Subnet } = await ec2.send(new CreateSubnetCommand({ VpcId, CidrBlock: '10.0.0.0/24' }));
+  const { InternetGateway } = await ec2.send(new CreateInternetGatewayCommand({}));
+  await ec2.send(
+    new AttachInternetGatewayCommand({ VpcId, InternetGatewayId: InternetGateway?.InternetGatewayId }),
+  );
+  const elb = new ElasticLoadBalancingV2Client(connection());
+  await elb.send(
+    new CreateLoadBalancerCommand({ Name: 'theirs', Type: 'network', Subnets: [Subnet?.SubnetId ?? ''] }),
+  );
+  elb.destroy();
+  await ec2.send(new AllocateAddressCommand({}));
+  const { Addresses = [] } = await ec2.send(new DescribeAddressesCommand({}));
+  assert.deepEqual(
+    Addresses.map(({ ServiceManaged }) => ServiceManaged),
+    [undefined, 'nlb'],
+  );
+  await front.raiseQuotas({ addresses: 3 });
+  const context = { name: 'prod', ...contextOf('any') } as ZonewrightContext;
+  const lacking = async (addresses: number) =>
+    (await withAws(context, (aws) => quotaIssues(aws, context, { vpcs: 0, addresses, instanceTypes: [] })))
+      .length;
+  assert.deepEqual([await lacking(2), await lacking(3)], [0, 1]);
+});

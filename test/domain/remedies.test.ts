@@ -1,0 +1,15 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { withRemedy } from '../../domain/reasons/remedies.ts';
+
+for (const [code, said, remedy] of [
+  ['InvalidParameterCombination', 'The specified instance type is not eligible for Free Tier.', /paid plan/],
+  [
+    'OperationNotPermittedException',
+    'This AWS account currently does not support creating load balancers.',
+    /AWS Support/,
+  ],
+  ['OperationNotPermitted', "The instance 'i-1' may not be terminated.", /protection/],
+  ['InvalidParameterCombination', 'Two parameters do not go together', /together$/],
+] as const)
+  test(`remedy for "${said}"`, () => assert.match(withRemedy(said, code), remedy));
