@@ -4,6 +4,7 @@ import { secretsDisagree } from './secrets-agreement.ts';
 import type { ServiceSpec } from './service.ts';
 import { taken } from './taken.ts';
 import { unitPort } from './unit.ts';
+import { valueProblems } from './values.ts';
 
 type Services = Readonly<Record<string, ServiceSpec>>;
 
@@ -26,6 +27,7 @@ export function disagreements(services: Services): Disagreement[] {
 const withinService = (spec: ServiceSpec): Disagreement[] => [
   ...repeated(spec, (one) => one.name, 'name', 'a name that no other container of the service has'),
   ...repeated(spec, (one) => one.port, 'port', 'a port that no other container has: they share an address'),
+  ...valueProblems(spec),
   ...targets(spec),
   ...endpoints(spec),
   ...serving(spec),

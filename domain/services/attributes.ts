@@ -19,10 +19,9 @@ export const imageName = text(
   'the name of a container image, e.g. "registry.example.com/web:2" (lower case, tag after ":")',
 );
 
-/** Path in the container, and whether it may write there: `/data` or `/data:rw`. */
+/** Path in the container, and whether it may write there: `/data`, `/data:ro` or `/data:rw`. */
 export function mountOf(target: string): { readonly mountPath: string; readonly readOnly: boolean } {
-  const readOnly = !target.endsWith(':rw');
-  return { mountPath: readOnly ? target : target.slice(0, -':rw'.length), readOnly };
+  return { mountPath: target.replace(/:r[ow]$/, ''), readOnly: !target.endsWith(':rw') };
 }
 
 const targetPath = z.string().refine((target) => isPath(mountOf(target).mountPath), {

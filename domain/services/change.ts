@@ -24,6 +24,7 @@ import { isSame } from '../same.ts';
 import type { ServiceSpec } from './service.ts';
 import { shapeOf, versionOf, type HealthCheck, type ServiceDefinition } from './shape.ts';
 import { mustNotPassForMachines } from './deprecated.ts';
+import { CORRECTED_NOTE, hasCorrectedValues, valueLines } from './values.ts';
 
 /** What somebody wants of one service. */
 export interface ServiceWish {
@@ -165,12 +166,27 @@ export const ended = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Gene
   count: Math.max(0, runs.count - count),
 });
 
+/** True if an earlier release started these instances, and did not give them the values that `specified` has. */
+function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpec): boolean {
+  if (old.length === 0 || !hasCorrectedValues(specified)) return false;
+  const version = versionOf(shapeOf(specified));
+  return !old.some((one) => one.version === version || isUnchangedLegacy(one, specified, specified));
+}
+
 /** @param specified as the service was specified last */
 export function changeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
   const differences = changesText(specified, change.spec).map((line) => `  ${line}`);
   if (isRoll(change)) {
     const isLegacy = specified !== undefined && change.old.some((one) => isLegacyVersion(one, specified));
-    return [rollText(change), ...differences, ...(isLegacy ? [`  ${LEGACY_WARNING}`] : [])].join('\n');
+    const isCorrection = specified !== undefined && runsWithChangedValues(change.old, specified);
+    const values = specified === undefined || isCorrection ? valueLines(change.spec) : [];
+    return [
+      rollText(change),
+      ...values.map((line) => `  ${line}`),
+      ...differences,
+      ...(isLegacy ? [`  ${LEGACY_WARNING}`] : []),
+      ...(isCorrection ? [`  ${CORRECTED_NOTE}`] : []),
+    ].join('\n');
   }
   const { service, runs, minAvailable, spec, placement } = change;
   const [more, fewer] = [added(change), ended(change)];

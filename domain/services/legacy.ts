@@ -27,7 +27,7 @@ export function isLegacyVersion({ version }: Pick<Generation, 'version'>, spec: 
 }
 
 /**
- * True if 0.1.0 started these instances and `spec` asks for nothing new of them.
+ * True if 0.1.0 started these instances and `spec` asks for nothing new of them. It did not escape `$`.
  *
  * @param applied the specification that was applied last; it covers the fields that the old version leaves out
  */
@@ -36,7 +36,10 @@ export const isUnchangedLegacy = (
   spec: ServiceSpec,
   applied: ServiceSpec | undefined,
 ): boolean =>
-  applied !== undefined && isLegacyVersion(running, spec) && isSame(shapeOf(spec), shapeOf(applied));
+  applied !== undefined &&
+  shapeOf(spec).escaped === undefined &&
+  isLegacyVersion(running, spec) &&
+  isSame(shapeOf(spec), shapeOf(applied));
 
 /** True if `stored` is what 0.1.0 wrote for `wanted`. Later releases list the ports of containers. */
 export const isLegacyDefinition = (

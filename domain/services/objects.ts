@@ -1,6 +1,7 @@
 import { NUMBER_LABEL, SERVE_PORT, SERVICE_LABEL, SERVING_GATE } from '../discovery/values.ts';
 import { affinityOf, HOST } from './affinity.ts';
 import { NOBODY, OWN_VARIABLES } from './attributes.ts';
+import { escapeDollars } from './expansion.ts';
 import { givenByNode } from './given.ts';
 import type { Generation } from './record.ts';
 import type { HealthCheck, ServiceShape } from './shape.ts';
@@ -62,7 +63,11 @@ type Labels = Readonly<Record<string, string>>;
 type Given = ReturnType<typeof givenByNode>;
 
 function podSpec(service: string, selected: Labels, shape: ServiceShape, given: Given) {
-  const { containers, args, ports, serving, health } = shape;
+  const { containers, serving, health } = shape;
+  // Maps, because a container may be called "constructor".
+  const args = new Map(Object.entries(shape.args));
+  const ports = new Map(Object.entries(shape.ports));
+  const literal = (text: string): string => (shape.escaped ? escapeDollars(text) : text);
   const { volumes, mountsOf, initContainers } = volumesOf(containers);
   return {
     automountServiceAccountToken: false,
@@ -84,7 +89,7 @@ function podSpec(service: string, selected: Labels, shape: ServiceShape, given: 
       runAsNonRoot: true,
       seccompProfile: { type: 'RuntimeDefault' },
       // So that a port below 1024 takes no root either.
-      ...(Object.values(ports).some((port) => port < 1_024)
+      ...(Object.values(shape.ports).some((port) => port < 1_024)
         ? { sysctls: [{ name: 'net.ipv4.ip_unprivileged_port_start', value: '0' }] }
         : {}),
     },
@@ -99,13 +104,17 @@ function podSpec(service: string, selected: Labels, shape: ServiceShape, given: 
       },
       // So that why it ended is known to whoever may read pods, without a way to its node.
       terminationMessagePolicy: 'FallbackToLogsOnError',
-      env: [...aboutItself(service), ...variablesOf(one)],
+      env: [...aboutItself(service), ...variablesOf(one, literal)],
       ...(one.resources === undefined ? {} : { resources: shareOf(one.resources) }),
-      ...(args[one.name] === undefined ? {} : { args: args[one.name] }),
-      ...(ports[one.name] === undefined
+      ...(args.has(one.name) ? { args: args.get(one.name)?.map(literal) } : {}),
+      ...(ports.get(one.name) === undefined
         ? {}
-        : { ports: [{ name: one.name === serving ? SERVE_PORT : 'other', containerPort: ports[one.name] }] }),
-      ...(ports[one.name] === health.port ? { readinessProbe: probe(health) } : {}),
+        : {
+            ports: [
+              { name: one.name === serving ? SERVE_PORT : 'other', containerPort: ports.get(one.name) },
+            ],
+          }),
+      ...(ports.get(one.name) === health.port ? { readinessProbe: probe(health) } : {}),
       volumeMounts: [...mountsOf(one), ...given.mountsOf(one.user)],
     })),
     volumes: [...volumes, ...given.volumes],
@@ -131,9 +140,9 @@ type ShapedContainer = ServiceShape['containers'][number];
 /** What keeps the place of a unit needs no file of it. */
 const numberOf = ({ user }: ShapedContainer): number => (user === UNIT_USER ? NOBODY : user);
 
-const variablesOf = ({ environment = {} }: ShapedContainer) =>
+const variablesOf = ({ environment = {} }: ShapedContainer, literal: (text: string) => string) =>
   Object.entries(environment)
-    .map(([name, value]) => ({ name, value }))
+    .map(([name, value]) => ({ name, value: literal(value) }))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1));
 
 /** Processors are shared out when they are short; memory cannot be taken back, so nobody gets more than was kept. */

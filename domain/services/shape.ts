@@ -2,11 +2,12 @@ import { canonicalJson, sha256Hex } from '../hash.ts';
 import { InvalidInput } from '../errors.ts';
 import type { Container, Health } from './attributes.ts';
 import type { Credential } from './credentials.ts';
+import { expandedSequences } from './expansion.ts';
 import { allSecrets } from './oauth2.ts';
 import type { Secret } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
 import { placeOf, unitPort } from './unit.ts';
-import { words } from './words.ts';
+import { argumentsOf, referenceNotes } from './values.ts';
 
 /** `/definitions/<service>` in the discovery etcd: what is to be known of a service beside its instances. */
 export interface ServiceDefinition {
@@ -56,6 +57,8 @@ export interface ServiceShape {
   readonly health: HealthCheck;
   /** Its container only keeps the place of a unit of the machine. */
   readonly unit?: true;
+  /** Its pods have every `$` in arguments and variables doubled, because the kubelet would change some of them. */
+  readonly escaped?: true;
   /** No two on one node. */
   readonly onePerNode?: true;
   /** Absent where it has none. */
@@ -78,14 +81,15 @@ export function shapeOf(spec: ServiceSpec): ServiceShape {
     ]);
   return {
     containers: containers.map(({ name, image, user, volumes, environment, resources }) => ({
-      ...{ name, image, user, volumes },
+      name,
+      image,
+      user,
+      volumes: withoutDefaultMode(volumes),
       ...(environment === undefined ? {} : { environment }),
       ...(resources === undefined ? {} : { resources }),
     })),
     args: Object.fromEntries(
-      containers.flatMap(({ name, args }) =>
-        args === undefined ? [] : [[name, typeof args === 'string' ? words(args) : args]],
-      ),
+      containers.flatMap((one) => (one.args === undefined ? [] : [[one.name, argumentsOf(one)]])),
     ),
     ports: Object.fromEntries(
       containers.flatMap(({ name, port }) => (port === undefined ? [] : [[name, port]])),
@@ -94,11 +98,19 @@ export function shapeOf(spec: ServiceSpec): ServiceShape {
     port: serving.port,
     health: healthOf(spec.health, serving.port, published?.scheme === 'https'),
     ...(port === undefined ? {} : { unit: true }),
+    ...(containers.some(needsEscaping) ? { escaped: true } : {}),
     ...(spec.one_per_node ? { onePerNode: true } : {}),
     ...(spec.service_credentials.length === 0 ? {} : { credentials: spec.service_credentials }),
     ...(secrets.length === 0 ? {} : { secrets }),
   };
 }
+
+const needsEscaping = (container: Container): boolean =>
+  expandedSequences(argumentsOf(container), container.environment).length > 0;
+
+/** `/data:ro` and `/data` are one version, and not the one that 0.2.0 mounted at a folder called `/data:ro`. */
+const withoutDefaultMode = (volumes: Container['volumes']): Container['volumes'] =>
+  Object.fromEntries(Object.entries(volumes).map(([source, target]) => [source, target.replace(/:ro$/, '')]));
 
 const healthOf = (given: Health | undefined, port: number, secure: boolean): HealthCheck => ({
   type: given?.type ?? (given?.path === undefined ? 'tcp' : 'http'),
@@ -157,5 +169,6 @@ export function withoutEffect(name: string, spec: ServiceSpec): string[] {
       !/[@:][^/]*$/.test(image),
       `image "${image}" has neither tag nor digest: nodes may run different ones`,
     );
+  for (const note of referenceNotes(spec)) say(true, note);
   return said;
 }

@@ -1,22 +1,34 @@
-/** Parts a line into words as a shell does: blanks part, quotes and backslashes keep together. */
-export function words(line: string): string[] {
-  const found: string[] = [];
-  let word: string | undefined;
-  let quote: string | undefined;
-  for (let at = 0; at < line.length; at++) {
-    const letter = line[at]!;
-    if (quote !== undefined) {
-      if (letter === quote) quote = undefined;
-      else if (letter === '\\' && quote === '"' && at + 1 < line.length) word += line[++at]!;
-      else word += letter;
-    } else if (letter === '"' || letter === "'") {
-      quote = letter;
-      word ??= '';
-    } else if (letter === '\\' && at + 1 < line.length) word = (word ?? '') + line[++at]!;
-    else if (/\s/.test(letter)) {
-      if (word !== undefined) found.push(word);
-      word = undefined;
-    } else word = (word ?? '') + letter;
+/** Splits a line into arguments by the quoting rules of `sh`. Nothing is expanded: `$`, `*`, `#`, `;` and `|` are text. */
+import { split } from 'shlex';
+
+/** An escaped character, a single-quoted part, a double-quoted part, or a character that shlex would treat specially. */
+const PART = /\\.?|'[^']*'?|"((?:\\.|[^"\\])*)"|[$\r]/gs;
+
+/**
+ * Respells what shlex 3.0 reads differently from `sh`. It keeps the backslash of `"\$"`, unescapes the start of a word a
+ * second time after each double-quoted part, reads `$'…'` as bash does, splits at a carriage return, and rejects a final
+ * backslash.
+ */
+function forShlex(line: string): string {
+  return line.replace(PART, (part: string, doubleQuoted: string | undefined) => {
+    if (doubleQuoted === undefined) return ['$', '\r', '\\'].includes(part) ? `\\${part}` : part;
+    const text = doubleQuoted.replace(/\\(?:\n|([$`"\\]))/g, '$1');
+    return `'${text.replaceAll("'", `'\\''`)}'`;
+  });
+}
+
+/** @returns `undefined` if a quote is not closed */
+export function splitWords(line: string): string[] | undefined {
+  try {
+    return split(forShlex(line));
+  } catch {
+    return undefined;
   }
-  return word === undefined ? found : [...found, word];
+}
+
+/** The same for a stored service. Earlier releases accepted an open quote, and closed it at the end of the line. */
+export function words(line: string): string[] {
+  return (
+    splitWords(line) ?? splitWords(`${line}'`) ?? splitWords(`${line}"`) ?? splitWords(`${line}\\"`) ?? []
+  );
 }
