@@ -69,11 +69,11 @@ export async function prepareScale(
     'the number of instances',
   );
   // Evictions cannot leave more than there are.
-  const least = Math.min(spec.min_available ?? 0, Number(num_instances) || Infinity);
+  const most = Number(num_instances) || Infinity;
   const scaled = {
     ...spec,
     num_instances,
-    ...(spec.min_available === undefined ? {} : { min_available: least }),
+    ...(typeof spec.min_available === 'number' ? { min_available: Math.min(spec.min_available, most) } : {}),
   };
   return requestChange(sources, ground, { service, spec: scaled }, wish);
 }

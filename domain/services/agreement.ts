@@ -34,7 +34,9 @@ const withinService = (spec: ServiceSpec): Disagreement[] => [
   ...encrypted(spec),
   ...credentials(spec),
   ...secretsDisagree(spec),
-  ...(typeof spec.num_instances === 'number' && (spec.min_available ?? 0) > spec.num_instances
+  ...(typeof spec.num_instances === 'number' &&
+  typeof spec.min_available === 'number' &&
+  spec.min_available > spec.num_instances
     ? [{ path: ['min_available'], message: `at most num_instances, ${spec.num_instances}` }]
     : []),
   ...(spec.health?.type === 'tcp' && spec.health.path !== undefined

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { text, wholeNumber } from '../zone/fields.ts';
 import { hostPath, isPath } from '../zone/host-paths.ts';
+import { cpuQuantity, memoryQuantity } from './quantities.ts';
 
 /** Parts of a service in `services.yml`, each with the attributes and defaults that its documentation gives it. */
 
@@ -44,13 +45,10 @@ const variableValue = z.union([z.string(), z.int().transform(String)], {
 });
 
 const resources = z.strictObject({
-  cpu: z
-    .union([z.number().positive().max(256), text(/^[1-9]\d{0,5}m$/, 'processors, e.g. 0.5 or "500m"')], {
-      error: 'processors, e.g. 0.5 or "500m"',
-    })
+  cpu: cpuQuantity
     .optional()
     .meta({ description: 'Processors that are kept free for it; it may use more while others do not.' }),
-  memory: text(/^[1-9]\d{0,6}(Mi|Gi)$/, 'memory, e.g. "256Mi" or "2Gi"')
+  memory: memoryQuantity
     .optional()
     .meta({ description: 'Memory that is kept free for it, and the most that it may use.' }),
 });

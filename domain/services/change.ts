@@ -25,6 +25,7 @@ import type { ServiceSpec } from './service.ts';
 import { shapeOf, versionOf, type HealthCheck, type ServiceDefinition } from './shape.ts';
 import { mustNotPassForMachines } from './deprecated.ts';
 import { CORRECTED_NOTE, hasCorrectedValues, valueLines } from './values.ts';
+import { countOfSome } from './strategy.ts';
 
 /** What somebody wants of one service. */
 export interface ServiceWish {
@@ -144,7 +145,8 @@ function adjustment(request: ChangeRequest, runs: Generation): Adjustment | unde
   if (count === runs.count && isDefined && isSame(spec, specified)) return undefined;
   const plan = {
     ...{ zone, service, spec, runs, count, definition, options },
-    batches: count > runs.count ? batchesOf(service, count - runs.count, batch) : [],
+    batches:
+      count > runs.count ? batchesOf(service, count - runs.count, batch && countOfSome(batch, count)) : [],
     health: shapeOf(spec).health,
     ...(definedAs === undefined ? {} : { definedAs }),
     ...(placement === undefined ? {} : { placement }),

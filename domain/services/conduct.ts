@@ -1,7 +1,7 @@
 /** How a roll goes about it: by the strategy of its service, unless whoever starts it says otherwise. */
 import { InvalidInput } from '../errors.ts';
 import { batchesOf } from './batches.ts';
-import { movesOf, sumOf, type Move } from './moves.ts';
+import { movesOf, sumOf, type Move, type Room } from './moves.ts';
 import type { Generation } from './record.ts';
 import { boundText, countOfSome } from './strategy.ts';
 import type { Gate, ServiceStrategy, SomeInstances } from './strategy.ts';
@@ -46,9 +46,8 @@ export interface ConductRequest {
 /** @throws {InvalidInput} when it would take too many batches or moves */
 export function conductOf({ service, strategy = {}, options, count, old }: ConductRequest): Conduct {
   const canary = old.length === 0 ? undefined : canaryOf(strategy, count);
-  const { surge, max_unavailable: missing = 0 } = strategy;
-  const room = { surge: countOfSome(surge ?? '100%', count), missing: countOfSome(missing, count) };
-  const isTight = old.length > 0 && (surge !== undefined || room.missing > 0);
+  const room = roomOf(strategy, count);
+  const isTight = old.length > 0 && (strategy.surge !== undefined || room.missing > 0);
   return {
     batches: batchesOf(service, count, options.batch ?? strategy.batch, canary?.count),
     ...(canary ? { canary } : {}),
@@ -58,6 +57,13 @@ export function conductOf({ service, strategy = {}, options, count, old }: Condu
     soakSeconds: options.soakSeconds ?? defaultSoakSeconds(strategy),
     ...(strategy.on_failure === 'roll-back' ? { onFailure: strategy.on_failure } : {}),
   };
+}
+
+/** As a Deployment resolves `maxSurge` and `maxUnavailable`: if rounding leaves both at zero, one instance may be missing. */
+function roomOf({ surge = '100%', max_unavailable: wanted = 0 }: ServiceStrategy, count: number): Room {
+  const room = { surge: countOfSome(surge, count), missing: countOfSome(wanted, count, Math.floor) };
+  const isRoundedAway = room.surge + room.missing === 0 && countOfSome(wanted, count) > 0;
+  return isRoundedAway ? { surge: 0, missing: 1 } : room;
 }
 
 /** @throws {InvalidInput} for a gate that asks the zone's own Prometheus, where none sees all requests */

@@ -16,7 +16,7 @@ import { mustHaveVersions } from './secret-versions.ts';
 import { secretLines } from './oauth2.ts';
 import { definitionOf, shapeOf, versionOf, type ServiceDefinition, type ServiceShape } from './shape.ts';
 import type { ServiceSpec } from './service.ts';
-import { DAY_SECONDS, someInstances } from './strategy.ts';
+import { countOfSome, DAY_SECONDS, someInstances } from './strategy.ts';
 
 /** What is said of a roll when it is started; the rest is as the service's own strategy has it. */
 export const rollOptionsSchema = z.strictObject({
@@ -137,7 +137,7 @@ export const highest = (running: readonly Pick<Generation, 'first' | 'count'>[])
 
 /** Announced instances that evictions must leave. */
 export const budgetOf = ({ min_available: wanted }: ServiceSpec, count: number): number =>
-  Math.min(wanted ?? count, count);
+  countOfSome(wanted ?? count, count);
 
 /** A service is known by its own name in any case; others are host names. */
 export function definitionIn(service: string, spec: ServiceSpec, domain: string): ServiceDefinition {

@@ -10,7 +10,7 @@ import { container, health, monitoringEndpoint, publicEndpoint } from './attribu
 import { credential } from './credentials.ts';
 import { oauth2Client } from './oauth2.ts';
 import { secret } from './secrets.ts';
-import { MAX_INSTANCES, strategySchema } from './strategy.ts';
+import { MAX_INSTANCES, someOrNoInstances, strategySchema } from './strategy.ts';
 
 const isCount = (value: unknown): boolean =>
   value === 'all' || (Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MAX_INSTANCES);
@@ -72,9 +72,12 @@ export const serviceSchema = z.strictObject({
     description:
       'An instance that routers no longer know is stopped once no connection needs it, and at the latest after this long.',
   }),
-  min_available: wholeNumber(0, MAX_INSTANCES)
+  min_available: someOrNoInstances
     .optional()
-    .meta({ description: 'Instances that evictions must leave announced; num_instances without it.' }),
+    .meta({
+      description:
+        'Instances that evictions must leave announced. A percentage is rounded up. Default: num_instances.',
+    }),
   strategy: strategySchema.optional().meta({ description: 'How its instances are replaced by new ones.' }),
   volume_claim_templates: never(VOLUMES),
   volumeClaimTemplates: never(VOLUMES),

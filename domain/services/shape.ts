@@ -4,6 +4,7 @@ import type { Container, Health } from './attributes.ts';
 import type { Credential } from './credentials.ts';
 import { expandedSequences } from './expansion.ts';
 import { allSecrets } from './oauth2.ts';
+import { quantityValue } from './quantities.ts';
 import type { Secret } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
 import { placeOf, unitPort } from './unit.ts';
@@ -168,6 +169,11 @@ export function withoutEffect(name: string, spec: ServiceSpec): string[] {
     say(
       !/[@:][^/]*$/.test(image),
       `image "${image}" has neither tag nor digest: nodes may run different ones`,
+    );
+  for (const { resources: { memory } = {} } of spec.containers)
+    say(
+      memory !== undefined && quantityValue(memory) < 2 ** 20,
+      `memory "${memory}" is less than 1Mi, in which no container starts: a number without a suffix is bytes`,
     );
   for (const note of referenceNotes(spec)) say(true, note);
   return said;

@@ -8,16 +8,19 @@ export const DAY_SECONDS = 86_400;
 
 const PART = 'a number of instances or a percentage of them, e.g. 5 or "25%"';
 
-const someFrom = (least: 0 | 1) =>
-  z.union([wholeNumber(least, MAX_INSTANCES), text(/^([1-9]\d?|100)%$/, PART)], { error: PART });
+const countOrPercentage = (least: 0 | 1, percentage: RegExp) =>
+  z.union([wholeNumber(least, MAX_INSTANCES), text(percentage, PART)], { error: PART });
 
 /** Some of the instances that a service shall have. */
-export const someInstances = someFrom(1);
+export const someInstances = countOrPercentage(1, /^([1-9]\d?|100)%$/);
 export type SomeInstances = z.output<typeof someInstances>;
 
-/** How many these are of so many; a percentage is at least one. */
-export const countOfSome = (some: SomeInstances, all: number): number =>
-  Math.min(all, typeof some === 'number' ? some : Math.ceil((all * Number.parseInt(some, 10)) / 100));
+/** The same, or none. */
+export const someOrNoInstances = countOrPercentage(0, /^([1-9]?\d|100)%$/);
+
+/** How many these are of `all`. Kubernetes rounds every percentage up, except that of `maxUnavailable`. */
+export const countOfSome = (some: SomeInstances, all: number, round = Math.ceil): number =>
+  Math.min(all, typeof some === 'number' ? some : round((all * Number.parseInt(some, 10)) / 100));
 
 const gate = z
   .strictObject({
@@ -48,11 +51,15 @@ export const strategySchema = z.strictObject({
   batch: someInstances.optional().meta({
     description: 'New instances that start at the same time; a quarter of all, but at least ten, without it.',
   }),
-  surge: someFrom(0).optional().meta({
-    description: 'Instances that may run beyond num_instances meanwhile; as many again without it.',
-  }),
-  max_unavailable: someFrom(0).optional().meta({
-    description: 'Instances that may be missing of num_instances meanwhile; none without it.',
+  surge: countOrPercentage(0, /^(0|[1-9]\d{0,3})%$/)
+    .optional()
+    .meta({
+      description:
+        'Instances that may run beyond num_instances meanwhile. A percentage is rounded up. Default: 100%.',
+    }),
+  max_unavailable: someOrNoInstances.optional().meta({
+    description:
+      'Instances that may be missing of num_instances meanwhile. A percentage is rounded down. Default: 0.',
   }),
   canary: z
     .strictObject({
