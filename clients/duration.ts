@@ -1,7 +1,37 @@
+/** Durations in flags and Slack commands, written as in Kubernetes and Prometheus. */
 import ms from 'ms';
+import { noteDeprecated } from '../connections/deprecation.ts';
+import { LONGEST_MS, YEAR } from '../domain/durations.ts';
 
-/** Milliseconds of `30s`, `10m`, `2h`; undefined for anything else. */
-export function durationMs(text: string): number | undefined {
-  const value = /^\d+(\.\d+)?\s*[a-z]+$/i.test(text) ? ms(text as ms.StringValue) : Number.NaN;
-  return Number.isFinite(value) && value > 0 ? value : undefined;
+const PART = /(\d+(?:\.\d+)?|\.\d+) *([a-z]+) */giy;
+
+/** Milliseconds of `0`, `30s`, `1.5h`, `90 min` or `1h30m`, capped at 100 years; undefined for anything else. */
+export function durationOrZeroMs(text: string): number | undefined {
+  if (text === '0') return 0;
+  if (text === '' || text.length > 100) return undefined;
+  const parts = [...text.matchAll(PART)];
+  if (parts.map(([part]) => part).join('') !== text) return undefined;
+  // In "1y6M" it can only be meant as months.
+  if (parts.length > 1 && parts.some(([, , unit]) => unit === 'M')) return undefined;
+  const total = parts.reduce((sum, [, amount, unit = '']) => sum + Number(amount) * unitMs(unit), 0);
+  if (Number.isNaN(total)) return undefined;
+  const note = ambiguousDuration(text);
+  if (note !== undefined) noteDeprecated(note);
+  return total === 0 ? 0 : Math.min(Math.max(1, Math.round(total)), LONGEST_MS);
 }
+
+/** The same for options where zero makes no sense. */
+export function durationMs(text: string): number | undefined {
+  const value = durationOrZeroMs(text);
+  return value === 0 ? undefined : value;
+}
+
+/** A note for `1M`. Kubernetes and Prometheus refuse it and other tools read a month, but it has always been a minute here. */
+export function ambiguousDuration(text: string): string | undefined {
+  const [, amount] = /^([\d.]+) *M *$/.exec(text) ?? [];
+  if (amount === undefined) return undefined;
+  return `"${text}" is read as minutes, not months: write "${amount}m", or days such as "30d"`;
+}
+
+/** `NaN` for an unknown unit. A year has 365 days, as in Prometheus. */
+const unitMs = (unit: string): number => Math.min(ms(`1${unit}` as ms.StringValue), YEAR);

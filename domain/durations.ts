@@ -2,6 +2,10 @@
 export const MINUTE = 60_000;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
+export const YEAR = 365 * DAY;
+
+/** Longer durations are cut to this. It is the limit of Temporal's timers, and a date that far away can still be printed. */
+export const LONGEST_MS = 100 * YEAR;
 
 /** As a person reads it: seconds under two minutes, days from two on. */
 export function duration(ms: number): string {

@@ -9,12 +9,12 @@ import type { MachineLogWish } from '../access/machine-logs.ts';
 import { verb, type Output } from '../terminal/output.ts';
 import { readThroughTunnel, showLines } from './log-reading.ts';
 import { whole } from './numbers.ts';
-import { parseDuration } from './operation-options.ts';
+import { parseLookBack } from './operation-options.ts';
 
 const withLogOptions = (command: Command): Command =>
   command
     .option('--follow', 'go on with what comes, until Ctrl-C')
-    .option('--since <duration>', 'only of the last 10m, 2h …', parseDuration)
+    .option('--since <duration>', 'only of the last 10m, 2h …', parseLookBack)
     .option('--tail <lines>', 'only the last ones; 100 without --since and --grep', whole(0))
     .option('--grep <pattern>', 'only lines that match this regular expression', pattern);
 

@@ -15,7 +15,9 @@ const MOST = 9_999;
 
 export const portNumber = whole(1, 65_535, 'a port from 1 to 65535');
 export const wholeNumber = whole(0, MOST);
-export const percent = whole(0, 100, 'a percentage from 0 to 100');
+/** With or without the sign: `25` or `25%`. */
+export const percent = (text: string): number => wholePercent(text.replace(/%$/, ''));
+const wholePercent = whole(0, 100, 'a percentage from 0 to 100');
 export const count = whole(1, MOST, 'a whole number of at least 1');
 
 /** A number, or a percentage as it is written. */

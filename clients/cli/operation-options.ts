@@ -1,7 +1,8 @@
 /** Options that every verb has which starts or follows an operation. */
 import type { Command } from 'commander';
 import { InvalidArgumentError, Option } from 'commander';
-import { durationMs } from '../duration.ts';
+import { YEAR } from '../../domain/durations.ts';
+import { durationMs, durationOrZeroMs } from '../duration.ts';
 import { START_OPTIONS } from '../requests/start-options.ts';
 
 export interface StartOptions {
@@ -36,3 +37,8 @@ export function parseDuration(text: string): number {
   if (value !== undefined) return value;
   throw new InvalidArgumentError('Expected a duration, e.g. 30s, 10m, 2h.');
 }
+
+export const parseDurationOrZero = (text: string): number => durationOrZeroMs(text) ?? parseDuration(text);
+
+/** How far back logs are read. journalctl refuses a time before 1970. */
+export const parseLookBack = (text: string): number => Math.min(parseDuration(text), 50 * YEAR);

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { ApplyWish } from '../requests/apply-services.ts';
 import type { RollWish } from '../requests/roll-options.ts';
 import type { UpdateWish } from '../requests/rolling-service-update.ts';
-import { parseDuration } from './operation-options.ts';
+import { parseDuration, parseDurationOrZero } from './operation-options.ts';
 import type { Prepare } from './perform.ts';
 import { addServiceLooks } from './service-look.ts';
 import { plansOperation, startsOperation } from './start-verb.ts';
@@ -18,7 +18,7 @@ const withRollOptions = (command: Command): Command =>
     .option(
       '--soak <duration>',
       'how long the new ones must hold out before the old are forgotten',
-      parseDuration,
+      parseDurationOrZero,
     )
     .option('--give-up <duration>', 'how long each wait may take before it has failed', parseDuration);
 

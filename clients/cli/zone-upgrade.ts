@@ -1,7 +1,7 @@
 /** `zonewright zone upgrade`: puts a new zone in the place of another. */
 import type { Command } from 'commander';
 import type { UpgradeWish } from '../requests/upgrade-zone.ts';
-import { parseDuration } from './operation-options.ts';
+import { parseDurationOrZero } from './operation-options.ts';
 import { startsOperation } from './start-verb.ts';
 
 export function addUpgradeCommand(zone: Command): void {
@@ -14,7 +14,7 @@ export function addUpgradeCommand(zone: Command): void {
       .option(
         '--soak <duration>',
         'how long it has to serve before the old one may go, e.g. 10m',
-        parseDuration,
+        parseDurationOrZero,
       )
       .option(
         '--lose-volumes',

@@ -1,7 +1,7 @@
 /** What stands behind the options of commands in Slack, as text: read, or refused with what was expected. */
 import { join } from 'node:path';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { durationMs } from '../duration.ts';
+import { durationOrZeroMs } from '../duration.ts';
 import type { SlackPolicy } from './policy.ts';
 import type { Words } from './words.ts';
 
@@ -11,7 +11,7 @@ export function wholeNumber(option: string, text: string): number {
 }
 
 export function duration(option: string, text: string): number {
-  const ms = durationMs(text);
+  const ms = durationOrZeroMs(text);
   if (ms !== undefined) return ms;
   throw new ClientError(EXIT.usage, `Cannot use --${option} "${text}"`, {
     expectation: 'a duration, e.g. 30s, 10m, 2h',

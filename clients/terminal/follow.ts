@@ -4,6 +4,7 @@ import { WorkflowFailedError } from '@temporalio/client';
 import { uiLink } from '../../connections/contexts.ts';
 import type { Session } from '../../connections/session.ts';
 import { isSilence } from '../../connections/silence.ts';
+import { setLongTimeout } from '../long-timeout.ts';
 import { lastProgressOf, lookAgain } from '../operations/explain.ts';
 import type { Look } from '../operations/explain.ts';
 import { failureOf } from '../operations/outcome.ts';
@@ -29,7 +30,7 @@ export async function follow<R>(
   const stop = new AbortController();
   const interrupt = (): void => stop.abort();
   process.once('SIGINT', interrupt);
-  const timer = options.wait === undefined ? undefined : setTimeout(interrupt, options.wait);
+  const cancelTimer = options.wait === undefined ? undefined : setLongTimeout(interrupt, options.wait);
   const screen = ownScreen ?? openScreen(options.plain);
   const watching = watch(client, { id: operation, runId: options.runId }, screen, stop.signal);
   // A call that is under way when the connection closes would be tried again on a channel that is no more.
@@ -46,7 +47,7 @@ export async function follow<R>(
     return outcome;
   } finally {
     await stopWatching();
-    clearTimeout(timer);
+    cancelTimer?.();
     process.off('SIGINT', interrupt);
     screen.end();
   }

@@ -1,5 +1,5 @@
 import { CancellationScope, CancelledFailure, workflowInfo } from '@temporalio/workflow';
-import { MINUTE } from '../../domain/durations.ts';
+import { LONGEST_MS, MINUTE } from '../../domain/durations.ts';
 import type { Fence, Lease } from '../../domain/keeper/fence.ts';
 import { operationIdOf } from '../../domain/operation-id.ts';
 import type { Wait } from '../../domain/explain.ts';
@@ -170,7 +170,8 @@ export class Operation extends Course {
     { what, then, toAdd, attemptMs, zone, ...options }: WaitOptions,
   ): Promise<WaitResult<N>> {
     await this.#mayWait(name);
-    const { giveUpMs = 30 * MINUTE, summary = `waiting for ${what}` } = options;
+    const { summary = `waiting for ${what}` } = options;
+    const giveUpMs = Math.min(options.giveUpMs ?? 30 * MINUTE, LONGEST_MS);
     const { progressMs = giveUpMs > 5 * MINUTE ? 5 * MINUTE : undefined } = options;
     const until = new Date(Date.now() + giveUpMs).toISOString();
     const note = {

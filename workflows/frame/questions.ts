@@ -1,5 +1,5 @@
 import { ApplicationFailure, TemporalFailure, condition } from '@temporalio/workflow';
-import { HOUR } from '../../domain/durations.ts';
+import { HOUR, LONGEST_MS } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import type { Question } from '../../domain/explain.ts';
 import { isSchedule, type OperationInput, type OperationRow } from '../../domain/operations/row.ts';
@@ -35,7 +35,7 @@ export async function ask(
   // One question at a time: a person decides about one thing. Of several that wait, one gets its turn.
   while (account.question) await condition(() => account.question === undefined);
   if (operation.ending) throw operation.ending;
-  return pose(account, question, deadlineMs);
+  return pose(account, question, Math.min(deadlineMs, LONGEST_MS));
 }
 
 /** Asks, whatever state the operation is in; the default is taken at the deadline. */

@@ -1,4 +1,5 @@
 import { CancellationScope, isCancellation, sleep } from '@temporalio/workflow';
+import { LONGEST_MS } from '../../domain/durations.ts';
 import type { Wait } from '../../domain/explain.ts';
 
 export interface WaitNote extends Omit<Wait, 'since'> {
@@ -51,7 +52,9 @@ export class Waits {
     const clock = new CancellationScope();
     let isLate = false;
     const alarm = clock.run(async () => {
-      await sleep(progressMs, { summary: `progress deadline of: ${what}`.slice(0, 200) });
+      await sleep(Math.min(progressMs, LONGEST_MS), {
+        summary: `progress deadline of: ${what}`.slice(0, 200),
+      });
       isLate = true;
       this.#late += 1;
       this.#changed();
