@@ -10,7 +10,7 @@ import { putOnce } from '../cloud/put-once.ts';
 import { abortUploads } from '../cloud/upload.ts';
 import { removeBackup } from '../effects/etcd-backup.ts';
 import { asActivity } from '../frame/failures.ts';
-import { temporalNow } from '../frame/clock.ts';
+import { surelyNow, temporalNow } from '../frame/clock.ts';
 
 interface BackupFolder {
   readonly bucket: string;
@@ -73,9 +73,10 @@ async function removeOldBackups(
   const store = storeOf(s3, bucket, signal);
   let going: readonly Backup[] = [];
   await changeRetention(store, zone, async (record) => {
-    const backups = await readBackups(store, zone, temporalNow());
+    // With the earlier of two clocks, one that is ahead makes no backup look abandoned.
+    const backups = await readBackups(store, zone, surelyNow());
     const rules = alsoKeep === undefined ? record.rules : combinedRules(record.rules, alsoKeep);
-    const { remove } = planRetention(backups, { ...record, rules });
+    const { remove } = planRetention(backups, { ...record, rules }, Math.max(Date.now(), temporalNow()));
     going = backups.filter(({ backup }) => remove.includes(backup)).toReversed();
     if (remove.length === 0) return record;
     const still = record.removing.filter((name) => backups.some(({ backup }) => backup === name));

@@ -57,8 +57,7 @@ export class BackupMetrics {
   #show({ zone, createdAt }: ZoneManifest, backups: readonly Backup[]): void {
     // One of an earlier zone of this name brings nothing back.
     const own = backups.filter(({ claim }) => claim?.zoneCreatedAt === createdAt);
-    const takenAt = (backup: Backup | undefined) =>
-      Date.parse(backup?.snapshot?.startedAt ?? createdAt) / 1_000;
+    const takenAt = (backup: Backup | undefined) => Date.parse(backup?.startedAt ?? createdAt) / 1_000;
     const proven = own.find(isProven);
     this.#newest.set({ zone }, takenAt(own.find(({ snapshot }) => snapshot !== undefined)));
     this.#proven.set({ zone }, takenAt(proven));

@@ -61,7 +61,9 @@ const goingText = (zone: string, remove: readonly string[]): string =>
 
 /** What would stay and go if another backup were proven now. */
 export function retentionAfterNext(backups: readonly Backup[], record: RetentionRecord) {
-  const next = { backup: '(the new one)', state: 'proven' as const, startedAt: new Date().toISOString() };
+  // It will be the latest, even if this computer's clock is behind.
+  const at = Math.max(Date.now(), ...backups.map(({ startedAt }) => Date.parse(startedAt) + 1));
+  const next = { backup: '(the new one)', state: 'proven' as const, startedAt: new Date(at).toISOString() };
   return planRetention([next, ...backups], record);
 }
 

@@ -12,6 +12,7 @@ import {
   type ProofRecord,
   type SnapshotRecord,
 } from './backup.ts';
+import { latestProofFirst, startOf, type BackupDates, type StoredProof } from './backup-times.ts';
 
 /** The zone store, as much of it as a list of backups needs. */
 export interface BackupStore {
@@ -44,7 +45,7 @@ export interface Backup {
   readonly backup: string;
   readonly folder: string;
   readonly state: BackupState;
-  /** When it was begun; of what lost its claim, when its first object was put. */
+  /** When it began: the date in its claim, corrected if that clock was wrong. */
   readonly startedAt: string;
   readonly claim?: BackupClaim;
   readonly snapshot?: SnapshotRecord;
@@ -65,42 +66,63 @@ export async function readBackups(store: BackupStore, zone: string, now: number)
     objects.filter(({ key }) => key.includes('/', prefix.length)),
     ({ key }) => key.slice(prefix.length).split('/')[0] ?? '',
   );
-  const backups = await Promise.all(
-    [...folders].map(([name, inside]) => readBackup(store, `${prefix}${name}/`, name, inside, now)),
+  const all = await Promise.all(
+    [...folders].map(([name, inside]) => readFolder(store, `${prefix}${name}/`, name, inside)),
   );
-  return backups.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt));
+  return all.map((one) => backupOf(one, startOf(one, all), now)).toSorted(latestBackupFirst);
 }
+
+type Ordered = Pick<Backup, 'backup' | 'startedAt'> & { readonly snapshot?: { readonly revision: string } };
+
+/** Sorts backups. The store's clock has whole seconds, so two corrected dates can be equal. */
+export const latestBackupFirst = (a: Ordered, b: Ordered): number =>
+  Date.parse(b.startedAt) - Date.parse(a.startedAt) ||
+  Number(b.snapshot?.revision ?? 0) - Number(a.snapshot?.revision ?? 0) ||
+  b.backup.localeCompare(a.backup);
 
 type Listed = Awaited<ReturnType<BackupStore['list']>>[number];
 
-async function readBackup(
+/** The documents of one backup. */
+interface Folder extends BackupDates {
+  readonly backup: string;
+  readonly folder: string;
+  readonly claim: BackupClaim | undefined;
+  readonly snapshot: SnapshotRecord | undefined;
+  readonly proofs: readonly StoredProof[];
+  readonly unreadable: readonly string[];
+}
+
+async function readFolder(
   store: BackupStore,
   folder: string,
   backup: string,
   inside: readonly Listed[],
-  now: number,
-): Promise<Backup> {
+): Promise<Folder> {
   const keys = backupKeys(folder);
   const has = (key: string) => inside.some((one) => one.key === key);
   const unreadable: string[] = [];
   const read = <S extends z.ZodType>(key: string, schema: S): Promise<z.output<S> | undefined> =>
     skipUnreadable(readDocument(store, key, schema), ({ message }) => unreadable.push(message));
+  const readProof = async ({ key, modifiedAt }: Listed): Promise<StoredProof[]> => {
+    const proof = await read(key, proofRecordSchema);
+    return proof === undefined ? [] : [{ proof, storedAt: modifiedAt.getTime() }];
+  };
   const [claim, snapshot, proofs] = await Promise.all([
     has(keys.claim) ? read(keys.claim, backupClaimSchema) : undefined,
     has(keys.record) ? read(keys.record, snapshotRecordSchema) : undefined,
-    Promise.all(
-      inside.filter(({ key }) => key.startsWith(keys.proofs)).map(({ key }) => read(key, proofRecordSchema)),
-    ),
+    Promise.all(inside.filter(({ key }) => key.startsWith(keys.proofs)).map(readProof)),
   ]);
+  const storedAt = Math.min(...inside.map(({ modifiedAt }) => modifiedAt.getTime()));
+  return { backup, folder, claim, snapshot, proofs: proofs.flat(), storedAt, unreadable };
+}
+
+function backupOf(documents: Folder, startedAt: string, now: number): Backup {
+  const { backup, folder, claim, snapshot, proofs, unreadable } = documents;
   const found = {
     ...(claim === undefined ? {} : { claim }),
     ...(snapshot === undefined ? {} : { snapshot }),
-    proofs: proofs
-      .filter((proof) => proof !== undefined)
-      .toSorted((a, b) => b.endedAt.localeCompare(a.endedAt)),
+    proofs: latestProofFirst(proofs, documents, startedAt),
   };
-  const first = inside.map(({ modifiedAt }) => modifiedAt.getTime()).toSorted((a, b) => a - b)[0] ?? now;
-  const startedAt = claim?.startedAt ?? new Date(first).toISOString();
   if (unreadable.length > 0)
     return { backup, folder, state: 'unreadable', startedAt, ...found, unreadable: unreadable.toSorted() };
   const state = stateOf(folder, found, now - Date.parse(startedAt));

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { DAY } from '../durations.ts';
-import type { BackupState } from './catalogue.ts';
+import { CLOCK_TOLERANCE_MS } from './backup-times.ts';
+import { latestBackupFirst, type BackupState } from './catalogue.ts';
 
 const count = z.number().int().min(0).max(10_000);
 
@@ -48,17 +49,20 @@ const WHOLE: readonly BackupState[] = ['proven', 'partly proven', 'unproven'];
  * Decides which backups go. Pure. What is pinned, the newest proven one and what is under way or unreadable always stay; what was
  * abandoned always goes. The rules count the proven ones, and then once more with those that are not known to be damaged:
  * these are kept beside proven ones and never take the place of one.
+ *
+ * @param now milliseconds since the epoch. A backup with a later date stays, and takes the place of no other.
  */
 export function planRetention(
   candidates: readonly RetentionCandidate[],
   { rules, pins }: Decided,
+  now = Infinity,
 ): RetentionPlan {
-  const latestFirst = candidates.toSorted(
-    (a, b) => b.startedAt.localeCompare(a.startedAt) || b.backup.localeCompare(a.backup),
-  );
+  const latestFirst = candidates.toSorted(latestBackupFirst);
+  const isFuture = ({ startedAt }: RetentionCandidate) => Date.parse(startedAt) > now + CLOCK_TOLERANCE_MS;
+  const counted = latestFirst.filter((one) => !isFuture(one));
   const reasons = new Map<string, Set<string>>(latestFirst.map(({ backup }) => [backup, new Set()]));
   const keep = ({ backup }: RetentionCandidate, because: string) => reasons.get(backup)?.add(because);
-  const proven = latestFirst.filter(({ state }) => state === 'proven');
+  const proven = counted.filter(({ state }) => state === 'proven');
   const [newest] = proven;
   for (const one of latestFirst) {
     const pin = pins[one.backup];
@@ -66,14 +70,16 @@ export function planRetention(
     if (one === newest) keep(one, 'newest proven');
     if (one.state === 'under way' || one.state === 'unreadable') keep(one, one.state);
     const isLater = newest === undefined || one.startedAt > newest.startedAt;
-    if (isLater && one.state !== 'under way' && one.state !== 'abandoned') keep(one, 'newer than any proven');
+    if (isFuture(one)) keep(one, 'dated in the future');
+    else if (isLater && one.state !== 'under way' && one.state !== 'abandoned')
+      keep(one, 'newer than any proven');
   }
   // A rule of a newer release might keep any of them.
   for (const rule of Object.keys(rules).filter((name) => !(name in retentionSchema.shape)))
     for (const one of latestFirst) keep(one, `unknown rule "${rule}": upgrade zonewright`);
   keepByRules(proven, rules, keep);
   keepByRules(
-    latestFirst.filter(({ state }) => WHOLE.includes(state)),
+    counted.filter(({ state }) => WHOLE.includes(state)),
     rules,
     keep,
   );

@@ -1,0 +1,121 @@
+/** A wrong clock changes neither which backup is the latest nor which ones retention removes. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { chooseBackup } from '../../clients/etcd/backups.ts';
+import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
+import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
+import { isProven, readBackups, type Backup } from '../../domain/etcd/catalogue.ts';
+import { planRetention } from '../../domain/etcd/retention.ts';
+import { backup, SHA256 } from './backup-fixture.ts';
+
+const NOW = Date.parse('2026-07-15T12:30:00Z');
+const iso = (ms: number): string => new Date(ms).toISOString();
+
+interface Taken {
+  /** How long ago it was really taken. */
+  readonly age: number;
+  /** How far each clock was ahead then. */
+  readonly temporal?: number;
+  readonly border?: number;
+  readonly store?: number;
+  /** An hour apart, each with how far the border's clock was ahead. */
+  readonly proofs?: readonly (readonly [verdict: string, ahead: number])[];
+  readonly unfinished?: true;
+}
+
+function objectsOf(name: string, taken: Taken): { key: string; text: string; modifiedAt: Date }[] {
+  const { age, temporal = 0, border = 0, store = 0, proofs = [['proven', border]] } = taken;
+  const at = NOW - age;
+  const keys = backupKeys(backupFolder('zone03', name));
+  const { claim, snapshot } = backup({}, { backup: name, startedAt: iso(at + temporal) });
+  const key = keys.snapshot('1-1');
+  const stored = (key: string, document: unknown, later = 0) => ({
+    key,
+    text: JSON.stringify(document),
+    modifiedAt: new Date(at + store + later),
+  });
+  if (taken.unfinished) return [stored(keys.claim, claim)];
+  const object = { key, versionId: 'v1', sha256: SHA256, bytes: 4096 };
+  return [
+    stored(keys.claim, claim),
+    stored(keys.record, { ...snapshot, key, revision: String(at / 1_000), startedAt: iso(at + border) }),
+    ...proofs.map(([verdict, ahead], place) => {
+      const time = iso(at + place * HOUR + ahead);
+      const proof = { format: 1, backup: name, operation: name, verdict, checks: [], object, etcd: '3' };
+      return stored(keys.proof(`${place}`), { ...proof, startedAt: time, endedAt: time }, place * HOUR);
+    }),
+  ];
+}
+
+function catalogue(backups: Readonly<Record<string, Taken>>): Promise<Backup[]> {
+  const objects = Object.entries(backups).flatMap(([name, taken]) => objectsOf(name, taken));
+  const read = (key: string) => ({ text: objects.find((one) => one.key === key)?.text ?? '', etag: '' });
+  return readBackups(
+    { list: async () => objects, read: async (key) => read(key), write: () => assert.fail() },
+    'zone03',
+    NOW,
+  );
+}
+
+const RULES = { rules: { last: 1, hourly: 0, daily: 2, weekly: 0 }, pins: {} };
+const latest = (backups: readonly Backup[]): string =>
+  chooseBackup(backups, 'latest', 'zone03', { isFit: isProven, what: 'proven backup' }).backup;
+
+const AGES = { oldest: 2 * DAY, yesterday: DAY, earlier: 2 * MINUTE, fresh: MINUTE };
+
+for (const clocks of [['temporal'], ['border'], ['temporal', 'border']])
+  for (const error of [365 * DAY, 3 * MINUTE, -3 * MINUTE, -365 * DAY])
+    test(`the clock of ${clocks.join(' and ')} is off by ${error / MINUTE} minutes during one backup`, async () => {
+      for (const wrong of Object.keys(AGES)) {
+        const errors = Object.fromEntries(clocks.map((clock) => [clock, error]));
+        const taken = Object.entries(AGES).map(([name, age]) => [
+          name,
+          { age, ...(name === wrong && errors) },
+        ]);
+        const backups = await catalogue(Object.fromEntries(taken) as Record<string, Taken>);
+        assert.equal(latest(backups), 'fresh', wrong);
+        assert.deepEqual(planRetention(backups, RULES, NOW).remove, ['oldest', 'earlier'], wrong);
+      }
+    });
+
+test('backups keep their dates when the bucket is copied, in whatever order', async () => {
+  const copied = Object.entries(AGES).map(([name, age], place) => [
+    name,
+    { age, store: age - place * 1_000 },
+  ]);
+  const backups = await catalogue(Object.fromEntries(copied) as Record<string, Taken>);
+  assert.deepEqual(
+    backups.map(({ startedAt }) => NOW - Date.parse(startedAt)),
+    Object.values(AGES).toReversed(),
+  );
+});
+
+test('the latest proof decides, whatever date it has', async () => {
+  for (const [first, second] of [
+    [365 * DAY, 0],
+    [0, -365 * DAY],
+  ] as const) {
+    const proofs = [['proven', first] as const, ['not proven', second] as const];
+    const backups = await catalogue({ whole: { age: 2 * DAY }, rotten: { age: DAY, proofs } });
+    assert.equal(latest(backups), 'whole');
+    assert.deepEqual(planRetention(backups, RULES, NOW).remove, []);
+  }
+});
+
+test('the store says how long a backup has been unfinished', async () => {
+  const backups = await catalogue({
+    running: { age: MINUTE, temporal: -365 * DAY, unfinished: true },
+    dead: { age: 2 * DAY, temporal: 365 * DAY, unfinished: true },
+  });
+  assert.deepEqual(planRetention(backups, RULES, NOW).remove, ['dead']);
+});
+
+test('a backup that is still dated in the future stays and displaces no other', () => {
+  const backups = Object.entries({ ahead: -365 * DAY, ...AGES }).map(([name, age]) =>
+    backup({ backup: name, startedAt: iso(NOW - age) }),
+  );
+  const { keep, remove } = planRetention(backups, RULES, NOW);
+  assert.deepEqual(keep[0], { backup: 'ahead', because: ['dated in the future'] });
+  assert.deepEqual(remove, ['oldest', 'earlier']);
+  assert.deepEqual(planRetention(backups, RULES, NOW - 365 * DAY).remove, []);
+});
