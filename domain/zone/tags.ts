@@ -49,6 +49,6 @@ export type Changes = Readonly<Record<string, string | null>>;
 export const changesOf = (before: Tags = {}, after: Tags = {}): Changes =>
   Object.fromEntries(
     Object.keys({ ...before, ...after }).flatMap((name) =>
-      before[name] === after[name] ? [] : [[name, after[name] ?? null]],
+      before[name] === after[name] ? [] : [[name, Object.hasOwn(after, name) ? (after[name] ?? null) : null]],
     ),
   );
