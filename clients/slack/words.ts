@@ -8,7 +8,8 @@ export interface Words {
   readonly options: ReadonlyMap<string, string>;
 }
 
-const TOKEN = /"((?:[^"\\]|\\.)*)"|'([^']*)'|(\S+)/g;
+/** An apostrophe inside a word is text here, unlike in a shell. */
+const TOKEN = /(--[\w-]+=)?(?:"((?:[^"\\]|\\.)*)"|'([^']*)')|\S+/g;
 
 /**
  * Parts a command at its spaces, quotes kept together. Slack's own typography (curly quotes, a dash for two hyphens,
@@ -24,13 +25,13 @@ export function wordsOf(text: string): Words {
   const words: string[] = [];
   const options = new Map<string, string>();
   let waiting: string | undefined;
-  for (const [all, double, single] of plain.matchAll(TOKEN)) {
-    const word = double?.replaceAll(/\\(.)/g, '$1') ?? single ?? all;
-    if (double === undefined && single === undefined && /^["']/.test(all)) {
+  for (const [all, option = '', double, single] of plain.matchAll(TOKEN)) {
+    const word = double?.replaceAll(/\\(["\\])/g, '$1') ?? single ?? all;
+    if (double === undefined && single === undefined && /^(--[\w-]+=)?["']/.test(all)) {
       throw new ClientError(EXIT.usage, `Cannot read ${all}: its quote is never closed`);
     }
     if (all.startsWith('--')) {
-      const [name = '', ...value] = all.slice(2).split('=');
+      const [name = '', ...value] = (option + word).slice(2).split('=');
       options.set(name, value.length > 0 ? value.join('=') : 'true');
       waiting = value.length > 0 ? undefined : name;
     } else if (waiting !== undefined) {

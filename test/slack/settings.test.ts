@@ -100,6 +100,15 @@ test('words are parted as they were meant, whatever Slack makes of quotes and hy
     ],
   );
   assert.deepEqual([...wordsOf(`a "b \\"c\\"" 'd e' --n=1`).words], ['a', 'b "c"', 'd e']);
+  assert.deepEqual(wordsOf('"C:\\new ^\\d \\\\"').words, ['C:\\new ^\\d \\']);
+  assert.deepEqual(wordsOf(`--reason="disk a=b full" --by='a b'`), {
+    words: [],
+    options: new Map([
+      ['reason', 'disk a=b full'],
+      ['by', 'a b'],
+    ]),
+  });
+  assert.throws(() => wordsOf('--reason="never closed'), /its quote is never closed/);
   assert.throws(() => wordsOf('list "never closed'), /its quote is never closed/);
 });
 
