@@ -5,10 +5,13 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import { beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import fc from 'fast-check';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { ServiceUnits } from '../../agents/presence/units.ts';
 import { parse } from '../../domain/parse.ts';
+import { parseYaml } from '../../domain/yaml.ts';
 import { statefulSet } from '../../domain/services/objects.ts';
+import type { ServiceSpec } from '../../domain/services/service.ts';
 import { shapeOf } from '../../domain/services/shape.ts';
 import { servicesSchema } from '../../domain/services/spec.ts';
 import { eventually } from '../workflows/frame.ts';
@@ -58,13 +61,24 @@ function podOf(uid: string, more: object = {}): Pod {
     secrets: [{ name: 'token', version: '0123456789ab' }],
     public_endpoints: [{ name: 'web', port: 80, scheme: 'http' }],
   };
-  const shape = shapeOf(parse(servicesSchema, { web: service }, 'services.yml')['web']!);
-  const { template } = statefulSet({ service: 'web', generation: 2, version: 'v', first: 7, shape }).spec;
+  return podFor('web', parse(servicesSchema, { web: service }, 'services.yml')['web']!, uid, more);
+}
+
+function podFor(service: string, spec: ServiceSpec, uid: string, more: object = {}): Pod {
+  const shape = shapeOf(spec);
+  const { template } = statefulSet({ service, generation: 2, version: 'v', first: 7, shape }).spec;
   const labels = { ...template.metadata.labels, 'apps.kubernetes.io/pod-index': '7' };
-  const owner = { kind: 'StatefulSet', name: 'web-g2', controller: true };
+  const owner = { kind: 'StatefulSet', name: `${service}-g2`, controller: true };
   return podSchema.parse({
     metadata: {
-      ...{ ...template.metadata, labels, namespace: 'default', name: 'web-g2-7', uid, resourceVersion: '1' },
+      ...{
+        ...template.metadata,
+        labels,
+        namespace: 'default',
+        name: `${service}-g2-7`,
+        uid,
+        resourceVersion: '1',
+      },
       ...{ ownerReferences: [owner], ...more },
     },
     spec: template.spec,
@@ -111,6 +125,43 @@ test('a unit runs in the network of the pod that keeps its place, and knows what
   const { status, stderr } = spawnSync('systemd-analyze', verify, { env, encoding: 'utf8' });
   const complaints = stderr.split('\n').filter((line) => line.includes(root.root));
   assert.deepEqual([status, complaints], [0, []]);
+});
+
+test('a generated name or path is refused, or reaches the unit without anything that systemd would interpret', async () => {
+  const seed = Number(process.env['ZONEWRIGHT_SEED'] ?? 1) || 1;
+  const letter = fc.constantFrom(...'aaaabbbb00--%$"\'\\ \n');
+  const word = fc.string({ unit: letter, minLength: 1, maxLength: 3 });
+  const samples = fc.sample(fc.tuple(word, word, fc.option(word, { freq: 2, nil: undefined })), {
+    seed,
+    numRuns: 300,
+  });
+  const accepted = new Map<string, ServiceSpec>();
+  for (const [name, secret, file] of samples) {
+    const secrets = [{ name: secret, version: '0123456789ab', path: file && `/srv/${file}` }];
+    const text = JSON.stringify({ [name]: { health: { port: 80 }, secrets } });
+    const spec = servicesSchema.safeParse(parseYaml(text, 'services.yml')).data?.[name];
+    if (spec === undefined) continue;
+    assert.equal(file, undefined, 'a unit cannot be given a secret at another path');
+    accepted.set(name, spec);
+  }
+  assert.ok(accepted.size > 0);
+  for (const [name, spec] of accepted) {
+    writeFileSync(join(root.root, `etc/systemd/system/${name}@.service`), '');
+    pods.push(podFor(name, spec, 'one'));
+  }
+  units.keep(pods);
+  const started = () =>
+    (existsSync(join(root.root, 'asked'))
+      ? readFileSync(join(root.root, 'asked'), 'utf8').match(/^start /gm)
+      : null
+    )?.length;
+  await eventually(started, (count) => count === accepted.size);
+  for (const name of accepted.keys()) {
+    const text = readFileSync(join(root.root, DROP_IN.replace('web', name)), 'utf8');
+    assert.ok(text.includes(`\nEnvironment=ZONEWRIGHT_SERVICE=${name}\n`));
+    assert.match(text, /^BindReadOnlyPaths=\S+:\/run\/secrets$/m);
+    assert.doesNotMatch(text, /[%$"'\\]/);
+  }
 });
 
 test('another agent lets it run on; a pod that is to go takes it along', async () => {

@@ -124,6 +124,22 @@ suite('generated values', () => {
       { seed, numRuns: 400 },
     ));
 
+  test('keep their spelling without quotes, where YAML would read a number or a boolean', () =>
+    fc.assert(
+      fc.asyncProperty(
+        fc.oneof(
+          fc.stringMatching(/^[-+]?(0[xo]?)?[0-9]{1,22}(\.[0-9]{0,3})?([eE][0-9]{1,3})?$/),
+          fc.constantFrom('0022', '1.10', 'true', 'False', 'no', '.inf', '2030-01-31', '1_000'),
+        ),
+        async (text) => {
+          const more = `args: [${text}], environment: {A: ${text}}`;
+          const spec = await readText(`web: {containers: [{name: app, image: a, port: 80, ${more}}]}`);
+          assert.deepEqual(seenBy(spec), { args: [text], environment: { A: text }, mounts: [] });
+        },
+      ),
+      { seed, numRuns: 100 },
+    ));
+
   test('are escaped only where the kubelet would change them', () => {
     fc.assert(
       fc.property(values, (given) => {

@@ -72,6 +72,7 @@ export const GATE_FILES = {
     'test/zone/logs.test.ts': 1,
     'test/zone/images.test.ts': 2,
     'test/zone/credentials.test.ts': 3,
+    'test/zone/values.test.ts': 1.5,
     'test/zone/health.test.ts': 1,
     'test/zone/service-roll.test.ts': 2,
     'test/zone/zero-loss.test.ts': 2,
