@@ -1,3 +1,4 @@
+import { basename } from 'node:path';
 import type { MachineFiles } from '../host/files.ts';
 
 /** User of the router's agent; HAProxy is of its group. */
@@ -22,9 +23,11 @@ export class InstalledCertificates {
     const file = { mode: 0o640, owner: READER };
     this.#files.write({ ...file, path: this.#path(host), text });
     const names = this.#files.list(`${this.#folder}/certificates`).filter((name) => name.endsWith('.pem'));
-    const lines = names
-      .toSorted()
-      .map((name) => `${this.#files.at(`${this.#folder}/certificates/${name}`)}\n`);
+    const lines = names.toSorted().map((name) => {
+      const served = basename(name, '.pem');
+      // File, then the SNI names that it is served for. Some browsers keep a URL's trailing dot in SNI.
+      return `${this.#files.at(`${this.#folder}/certificates/${name}`)} ${served} ${served}.\n`;
+    });
     this.#files.write({ ...file, path: `${this.#folder}/certificates.list`, text: lines.join('') });
   }
 

@@ -14,7 +14,8 @@ export function readHttps(
   thumbprint: string | undefined,
 ): RouterHttps {
   const list = join(folder, 'certificates.list');
-  const files = existsSync(list) ? readFileSync(list, 'utf8').split('\n').filter(Boolean) : [];
+  const lines = existsSync(list) ? readFileSync(list, 'utf8').split('\n').filter(Boolean) : [];
+  const files = lines.map((line) => line.split(' ')[0] ?? '');
   const hash = createHash('sha256');
   for (const file of files) hash.update(`${file}\n`).update(readFileSync(file));
   return {

@@ -56,7 +56,7 @@ const securely = ({ hosts, thumbprint, hstsSeconds }: RouterHttps): string[] => 
   // A name that has no certificate yet goes on in clear.
   ...hosts.map(
     (host) =>
-      `http-request redirect scheme https code 308 if !{ ssl_fc } { var(txn.host) ${isCalled(host)} }`,
+      `http-request redirect prefix https://%[var(txn.host)] code 308 if !{ ssl_fc } { var(txn.host) ${isCalled(host)} }`,
   ),
   ...(hstsSeconds === 0
     ? []
@@ -95,7 +95,8 @@ export function httpLines(
     'option httplog',
     ...FORWARDED,
     'http-request del-header X-Forwarded-Prefix',
-    'http-request set-var(txn.host) req.hdr(host),field(1,:),lower',
+    // `Shop.Example.com.:80` is `shop.example.com`.
+    'http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)',
     ...(https === undefined ? [] : securely(https)),
     ...byPublicName,
     ...byLabel,
