@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { byPath, canonicalListing } from '../../domain/archive.ts';
 import { EXTRAS, type Extra, type Recipe } from '../../domain/recipe.ts';
 import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
+import { recipeForBuilder } from '../credentials-in-files.ts';
 import { FileHashes } from './hashes.ts';
 import type { ArchiveSource } from './possible.ts';
 import { readRecipe } from './read-recipe.ts';
@@ -46,7 +47,7 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
   const { recipe: whole, kubernetes } = read;
   writableCacheFolder(join(cache, 'recipes'));
   const hashes = await FileHashes.open(cache);
-  const recipe = withExtras(whole, extras);
+  const recipe = recipeForBuilder(withExtras(whole, extras), join(folder, 'recipe.yaml'));
   const lacks = EXTRAS.filter(
     (extra) => !extras.includes(extra) && whole.files.some((file) => file.for === extra),
   );

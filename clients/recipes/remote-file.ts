@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { Readable, Transform } from 'node:stream';
 import { InvalidInput } from '../../domain/errors.ts';
+import { withBasicAuth } from '../basic-auth.ts';
 import type { FileHashes } from './hashes.ts';
 
 /** Until the server begins to answer; how long a large file takes is not limited. */
@@ -46,7 +47,8 @@ async function download(url: string, to: string, where: string): Promise<string>
   const late = new AbortController();
   const timer = setTimeout(() => late.abort(new Error('no answer')), ANSWER_TIMEOUT_MS);
   try {
-    const response = await fetch(url, { signal: late.signal });
+    const { url: address, headers } = withBasicAuth(url);
+    const response = await fetch(address, { headers, signal: late.signal });
     clearTimeout(timer);
     if (!response.ok || !response.body) throw new Error(`status ${response.status}`);
     const hashing = new Transform({

@@ -7,6 +7,7 @@ import { mustKnow, readGround } from '../services/ground.ts';
 import { sendServices } from '../services/send-services.ts';
 import { readServices } from '../services/read-services.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
+import { refuseServiceCredentials } from '../credentials-in-files.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import { rollOptionsOf, type RollWish } from './roll-options.ts';
 import type { Sources } from './sources.ts';
@@ -29,6 +30,7 @@ export async function prepareApplyServices(
 ): Promise<OperationRequest<'ApplyServices'>> {
   const services = await readServices(file);
   const ground = await readGround(sources.context, wish.zone, 'ApplyServices');
+  refuseServiceCredentials(services, ground.recorded, file, sources.progress);
   const known = { ...ground.recorded, ...services };
   for (const service of wish.only ?? []) mustKnow(known, service, `${ground.zone} or "${file}"`);
   const given = await withSecretVersions(sources.context, withRegistrations(ground, services), file);

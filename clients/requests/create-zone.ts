@@ -14,6 +14,7 @@ import { sendResources } from '../zones/initial-resources.ts';
 import { listManifests, readManifest } from '../zones/manifests.ts';
 import { planOf, prepareZone, refuseOtherPlace, type PreparedZone, UNBAKED } from '../zones/prepare.ts';
 import { readZoneSpec, type ReadZoneSpec } from '../zones/read-spec.ts';
+import { refuseZoneCredentials } from '../credentials-in-files.ts';
 import { bakeRequest } from './bake-ami.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
@@ -41,6 +42,7 @@ export async function requestCreation(
 ): Promise<OperationRequest<'CreateZone'>> {
   const { context, tool: resolveTool, progress: onProgress } = sources;
   const prices = await readPrices(context.prices);
+  refuseZoneCredentials(read.spec, file);
   // First, since another environment may have a zone of this name, too.
   refuseOtherPlace(read.spec, context, file);
   mustBeHosted(read.spec, context, file);

@@ -9,6 +9,7 @@ import { activeZone } from '../zones/find-zone.ts';
 import { imageOf, refuseOtherPlace, UNBAKED } from '../zones/prepare.ts';
 import { readExistingZoneSpec } from '../zones/read-spec.ts';
 import { mustHaveBordersFor } from '../zones/releases.ts';
+import { specForUpdate } from '../credentials-in-files.ts';
 import { bakeRequest } from './bake-ami.ts';
 import { mustBeOffered, mustHaveRoom } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
@@ -25,10 +26,10 @@ export async function prepareUpdateZone(
   { image = false }: { readonly image?: boolean } = {},
 ): Promise<OperationRequest<'UpdateZone'>> {
   const read = await readExistingZoneSpec(file);
-  const { spec } = read;
   const { context, tool: resolveTool, progress: onProgress } = sources;
-  refuseOtherPlace(spec, context, file);
-  const manifest = await activeZone(zoneName(spec.zone), context);
+  refuseOtherPlace(read.spec, context, file);
+  const manifest = await activeZone(zoneName(read.spec.zone), context);
+  const spec = specForUpdate(read.spec, manifest.spec, file, onProgress);
   await mustHaveBordersFor(context, manifest, { type: 'UpdateZone' });
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {

@@ -5,6 +5,7 @@ import { EXTRAS } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/facts.ts';
 import { planZone } from '../../domain/zone/plan.ts';
 import type { ZonePlan } from '../../domain/zone/plan.ts';
+import { imageRelease } from '../../domain/zone/releases.ts';
 import type { Naming } from '../../domain/zone/naming.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec.ts';
 import { otherKubernetes } from '../../domain/zone/versions.ts';
@@ -13,6 +14,7 @@ import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { findVerified } from '../images/catalog.ts';
 import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
+import { refuseZoneCredentials, withoutChartCredentials } from '../credentials-in-files.ts';
 import { mustBePlaced } from './place.ts';
 import { requestBake } from '../images/request-bake.ts';
 import type { BakeRequest } from '../images/request-bake.ts';
@@ -20,9 +22,10 @@ import type { ToolResolver } from '../recipes/sources.ts';
 import { mustHaveQuota, needsOf, type QuotaUse } from '../quotas.ts';
 import { mustBeTrusted } from '../temporal-identity.ts';
 import { factsOf } from './facts.ts';
-import { readResources, type Rendered } from './initial-resources.ts';
+import { plannedResources, readResources, type Rendered } from './initial-resources.ts';
 import { namingOf } from './naming.ts';
 import { readZoneSpec, type ReadZoneSpec } from './read-spec.ts';
+import { withPrivateCharts } from './private-charts.ts';
 
 /** An id that no image has: stands in the plan for the image that is still to be baked. */
 export const UNBAKED = 'ami-00000000';
@@ -60,16 +63,18 @@ export async function prepareZone(
   file: string,
   options: PrepareOptions,
 ): Promise<PreparedZone> {
-  const { spec } = read;
+  const spec = withoutChartCredentials(read.spec);
   const helm = { program: () => options.resolveTool('helm'), kubernetesVersion: spec.kubernetes.version };
-  const resources = await readResources(spec.resources ?? [], dirname(file), helm);
+  const resources = await withPrivateCharts(read.spec.resources ?? [], (sources) =>
+    readResources(sources, dirname(file), helm),
+  );
   const [known] = await Promise.all([factsOf(context, aws), mustBeTrusted(context)]);
-  const rendered = resources.map(({ name, digest, kinds }) => ({ name, digest, kinds }));
-  const facts = { ...known, ...(rendered.length === 0 ? {} : { resources: rendered }) };
-  const [naming, { architecture, kubernetes: _, ...image }] = await Promise.all([
-    namingOf(context, aws, facts.accountId, zoneDomain(spec), file),
+  const [naming, { architecture, kubernetes: _, release, ...image }] = await Promise.all([
+    namingOf(context, aws, known.accountId, zoneDomain(spec), file),
     imageOf(context, aws, read, file, options),
   ]);
+  const planned = plannedResources(resources, { imageId: image.imageId, release });
+  const facts = { ...known, ...(planned.length === 0 ? {} : { resources: planned }) };
   const quotas = await mustFitAccount(context, aws, file, { spec, facts }, architecture);
   return { spec, facts, naming, quotas, resources, ...image };
 }
@@ -92,6 +97,7 @@ async function mustFitAccount(
 /** All that can be said of a zone's file without its image. @throws {InvalidInput} */
 export async function examineZone(context: ZonewrightContext, aws: AwsClients, file: string): Promise<void> {
   const { spec } = await readZoneSpec(file);
+  refuseZoneCredentials(spec, file);
   refuseOtherPlace(spec, context, file);
   await mustFitAccount(context, aws, file, { spec, facts: await factsOf(context, aws) });
 }
@@ -121,7 +127,11 @@ export function refuseOtherPlace(
   if (issues.length > 0) throw new InvalidInput(file, issues);
 }
 
-type FoundImage = Pick<PreparedZone, 'bake' | 'imageId' | 'imageOwner'> & ImageFacts;
+type FoundImage = Pick<PreparedZone, 'bake' | 'imageId' | 'imageOwner'> &
+  ImageFacts & {
+    /** Of zonewright in it; absent where that is this one, or unknown. */
+    readonly release?: string | undefined;
+  };
 
 const factsIn = ({ architecture, kubernetes }: ImageFacts): ImageFacts => ({ architecture, kubernetes });
 
@@ -136,13 +146,15 @@ export async function imageOf(
   const { id, digest } = spec.image;
   if (id !== undefined) {
     const found = await findZoneImage(aws, id, spec);
-    if ('id' in found) return { ...factsIn(found), imageId: id, imageOwner: found.owner };
+    if ('id' in found)
+      return { ...factsIn(found), imageId: id, imageOwner: found.owner, release: imageRelease(found.tags) };
     throw new InvalidInput(file, [{ path: 'image.id', value: id, expected: found.expected }]);
   }
   if (digest !== undefined) {
     const verified = await findVerified(aws, { recipeDigest: digest });
     const found = verified && (await findZoneImage(aws, verified.id, spec));
-    if (found && 'id' in found) return { ...factsIn(found), imageId: found.id };
+    if (found && 'id' in found)
+      return { ...factsIn(found), imageId: found.id, release: imageRelease(found.tags) };
     const none = 'the recipe digest of a verified image, as "zonewright image list --json" shows it';
     throw new InvalidInput(file, [
       { path: 'image.digest', value: digest, expected: found?.expected ?? none },

@@ -1,5 +1,6 @@
 /** How two specifications of a service differ, as a person compares them. */
 import { isSame } from '../same.ts';
+import { printableJson } from '../printable.ts';
 import type { ServiceSpec } from './service.ts';
 
 /** One value that differs; absent on the side that does not have it. */
@@ -46,6 +47,6 @@ export const changesText = (before: ServiceSpec | undefined, after: ServiceSpec)
 const MOST_LETTERS = 100;
 
 function valueText(value: unknown): string {
-  const text = value === undefined ? 'nothing' : JSON.stringify(value);
+  const text = value === undefined ? 'nothing' : printableJson(value);
   return text.length > MOST_LETTERS ? `${text.slice(0, MOST_LETTERS)}…` : text;
 }

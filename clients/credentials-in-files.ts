@@ -1,0 +1,111 @@
+/** Keeps credentials in the URLs of users' files out of workflow histories, plans and the zone store. */
+import { InvalidInput } from '../domain/errors.ts';
+import type { Recipe } from '../domain/recipe.ts';
+import type { ServicesSpec } from '../domain/services/spec.ts';
+import { findUrlCredentials, withoutCredentials, type FoundCredential } from '../domain/url-credentials.ts';
+import type { ZoneSpec } from '../domain/zone/spec.ts';
+
+type Warn = (line: string) => void;
+
+const EXPECTED = 'a URL without a password or token, because Temporal and the zone store would keep it';
+
+/** What to do instead, by the path of the value. */
+const ZONE_ALTERNATIVES: readonly (readonly [path: RegExp, alternative: string])[] = [
+  [/^alerts\b/, 'put this receiver into "alertmanager.yml" of your recipe instead'],
+  [/^resources\[\d+\]\.chart$/, 'log in with "helm registry login" instead'],
+  [/^resources\b/, 'have the chart read a Kubernetes Secret that you create with kubectl instead'],
+  [/^https\b/, 'the ACME client authenticates with its account key'],
+];
+const SERVICE_ALTERNATIVE =
+  'store it with "zonewright secret set", name it under "secrets", and read it from /run/secrets';
+
+function refuse(
+  file: string,
+  found: readonly FoundCredential[],
+  alternativeFor: (path: string) => string | undefined,
+): void {
+  if (found.length === 0) return;
+  const issues = found.map(({ path, value }) => {
+    const alternative = alternativeFor(path);
+    return { path, value, expected: alternative === undefined ? EXPECTED : `${EXPECTED}; ${alternative}` };
+  });
+  throw new InvalidInput(file, issues);
+}
+
+/** Leaves out, with a warning, what an earlier release has stored: refusing that would hide nothing and block every change. */
+function notStoredYet(
+  found: readonly FoundCredential[],
+  stored: unknown,
+  file: string,
+  warn: Warn,
+): FoundCredential[] {
+  const known = new Set(findUrlCredentials(stored).map(({ value }) => value));
+  for (const { path } of found.filter(({ value }) => known.has(value)))
+    warn(
+      `warning: ${file}: ${path} has a credential in a URL, which histories and the zone store keep; revoke it and use a secret`,
+    );
+  return found.filter(({ value }) => !known.has(value));
+}
+
+const zoneAlternative = (path: string): string | undefined =>
+  ZONE_ALTERNATIVES.find(([pattern]) => pattern.test(path))?.[1];
+
+export const isChartUrl = (chart: string | undefined): chart is string => /^https?:\/\//.test(chart ?? '');
+
+/** Only the client downloads charts, so the zone's specification does not need their credentials. */
+export function withoutChartCredentials(spec: ZoneSpec): ZoneSpec {
+  if (spec.resources === undefined) return spec;
+  const resources = spec.resources.map((source) =>
+    isChartUrl(source.chart) ? { ...source, chart: withoutCredentials(source.chart) } : source,
+  );
+  return { ...spec, resources };
+}
+
+/** @throws {InvalidInput} naming each URL of a new zone whose credential would be stored */
+export function refuseZoneCredentials(spec: ZoneSpec, file: string): void {
+  refuse(file, findUrlCredentials(withoutChartCredentials(spec)), zoneAlternative);
+}
+
+/**
+ * The specification with which a zone is updated.
+ *
+ * @param stored the one in the zone's manifest
+ * @throws {InvalidInput} naming each URL with a credential that the zone does not have already
+ */
+export function specForUpdate(written: ZoneSpec, stored: ZoneSpec, file: string, warn: Warn): ZoneSpec {
+  const wanted = withoutChartCredentials(written);
+  // A zone's resources cannot change, and earlier releases stored the URLs of charts whole.
+  const resources = wanted.resources?.map((source, at) => {
+    const chart = stored.resources?.[at]?.chart;
+    return isChartUrl(chart) && withoutCredentials(chart) === source.chart ? { ...source, chart } : source;
+  });
+  const spec = resources === undefined ? wanted : { ...wanted, resources };
+  refuse(file, notStoredYet(findUrlCredentials(spec), stored, file, warn), zoneAlternative);
+  return spec;
+}
+
+/** @throws {InvalidInput} naming each URL with a credential that its service does not run with already */
+export function refuseServiceCredentials(
+  services: ServicesSpec,
+  recorded: Readonly<Record<string, { readonly spec: unknown }>>,
+  file: string,
+  warn: Warn,
+): void {
+  const found = Object.entries(services).flatMap(([name, spec]) =>
+    notStoredYet(findUrlCredentials(spec, name), recorded[name]?.spec, file, warn),
+  );
+  refuse(file, found, () => SERVICE_ALTERNATIVE);
+}
+
+/**
+ * The recipe as the builder gets it. The client has downloaded its files, so their URLs only say where they came from.
+ *
+ * @throws {InvalidInput} naming each command of the boot test that has a credential in a URL
+ */
+export function recipeForBuilder(recipe: Recipe, file: string): Recipe {
+  refuse(file, findUrlCredentials(recipe.test, 'test'), () => 'download it under "files" instead');
+  const files = recipe.files.map((one) =>
+    one.url === undefined ? one : { ...one, url: withoutCredentials(one.url) },
+  );
+  return { ...recipe, files };
+}

@@ -1,0 +1,51 @@
+/** Downloads the charts whose URLs have a credential. As an argument of Helm, it would be visible in the process list. */
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { InvalidInput } from '../../domain/errors.ts';
+import { reasonOf } from '../../domain/reasons/failure.ts';
+import { hasUrlCredentials } from '../../domain/url-credentials.ts';
+import type { ResourceSource } from '../../domain/zone/initial-resources.ts';
+import { withBasicAuth } from '../basic-auth.ts';
+import { isChartUrl } from '../credentials-in-files.ts';
+
+const TIMEOUT_MS = 120_000;
+
+const isPrivate = ({ chart }: ResourceSource): boolean => isChartUrl(chart) && hasUrlCredentials(chart);
+
+/**
+ * Calls `use` with the same sources, in which each such chart is a temporary file.
+ *
+ * @throws {InvalidInput} if one cannot be downloaded
+ */
+export async function withPrivateCharts<T>(
+  sources: readonly ResourceSource[],
+  use: (sources: readonly ResourceSource[]) => Promise<T>,
+): Promise<T> {
+  if (!sources.some(isPrivate)) return use(sources);
+  const folder = await mkdtemp(join(tmpdir(), 'zonewright-charts-'));
+  try {
+    const local: ResourceSource[] = [];
+    for (const source of sources)
+      local.push(isPrivate(source) ? { ...source, chart: await download(source, folder) } : source);
+    return await use(local);
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function download({ name, chart = '' }: ResourceSource, folder: string): Promise<string> {
+  const path = join(folder, `${name}.tgz`);
+  try {
+    const { url, headers } = withBasicAuth(chart);
+    const response = await fetch(url, { headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const archive = Buffer.from(await response.arrayBuffer());
+    if (!response.ok) throw new Error(`status ${response.status}`);
+    await writeFile(path, archive);
+    return path;
+  } catch (error) {
+    // Not chained as a cause: the error of a malformed URL holds that URL.
+    const expected = `a chart that can be downloaded (${reasonOf(error)})`;
+    throw new InvalidInput(name, [{ path: `${name}: chart`, value: chart, expected }]);
+  }
+}
