@@ -40,7 +40,8 @@ function replaceCredentials(text: string, mask: string): string {
 export const redactUrls = (text: string): string => replaceCredentials(text, MASK);
 
 /** Also true for a URL that was copied from redacted output, which would not work. */
-export const hasUrlCredentials = (text: string): boolean => replaceCredentials(text, '') !== text;
+export const hasUrlCredentials = (text: string): boolean =>
+  text.includes(`://${MASK}@`) || replaceCredentials(text, '') !== text;
 
 /** A value that was meant as a URL and is malformed: its scheme is missing, or its password has spaces or quotes. */
 const MALFORMED =

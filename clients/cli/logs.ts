@@ -1,7 +1,7 @@
 /** `zonewright zone logs`, `service logs`, `node logs`. */
 import { InvalidArgumentError, type Command } from 'commander';
 import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
-import type { LogWish } from '../../domain/logs.ts';
+import { grepExpression, type LogWish } from '../../domain/logs.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import type { InstanceLogWish } from '../access/instance-logs.ts';
 import type { Whose } from '../access/kept-logs.ts';
@@ -16,7 +16,11 @@ const withLogOptions = (command: Command): Command =>
     .option('--follow', 'go on with what comes, until Ctrl-C')
     .option('--since <duration>', 'only of the last 10m, 2h …', parseLookBack)
     .option('--tail <lines>', 'only the last ones; 100 without --since and --grep', whole(0))
-    .option('--grep <pattern>', 'only lines that match this regular expression', pattern);
+    .option(
+      '--grep <pattern>',
+      'only lines that match this regular expression; start it with (?i) to ignore case',
+      pattern,
+    );
 
 export function addZoneLogs(zone: Command): void {
   withLogOptions(zone.command('logs').argument('<zone>', 'e.g. zone03'))
@@ -42,9 +46,10 @@ export function addNodeLogs(node: Command): void {
 
 function pattern(text: string): string {
   try {
-    return new RegExp(text).source;
+    grepExpression(text);
+    return text;
   } catch {
-    throw new InvalidArgumentError('Expected a regular expression, e.g. "error|timeout".');
+    throw new InvalidArgumentError('Expected a regular expression, e.g. "error|timeout" or "(?i)error".');
   }
 }
 
@@ -74,7 +79,7 @@ async function serviceLogs(
       `Cannot read what "${service}" writes: its instances are units of machines`,
       { expectation: `"zonewright node logs ${zone} <node> --unit '${service}@*'"` },
     );
-  const matches = new RegExp(wish.grep ?? '');
+  const matches = grepExpression(wish.grep ?? '');
   return readThroughTunnel(output, zone, undefined, ({ address, entry, signal, problem }) =>
     showLines(output, zone, wish, (heard) =>
       instanceLogs(

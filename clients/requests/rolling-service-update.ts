@@ -6,6 +6,7 @@ import { parse } from '../../domain/parse.ts';
 import { mustKnow, readGround } from '../services/ground.ts';
 import { readServices, withImages } from '../services/read-services.ts';
 import { readRevisions, revisionBefore } from '../services/revisions.ts';
+import { refuseServiceCredentials } from '../credentials-in-files.ts';
 import type { OperationRequest } from './request.ts';
 import type { RollWish } from './roll-options.ts';
 import { requestChange } from './service-change.ts';
@@ -31,6 +32,7 @@ export async function prepareRollingUpdate(
   const file = await servicesOfFile(service, wish);
   const ground = await readGround(sources.context, name, 'RollingServiceUpdate');
   const recorded = mustKnow(ground.recorded, service, ground.zone);
+  refuseServiceCredentials(file ?? {}, ground.recorded, wish.file ?? '', sources.progress);
   const given = file && endpointsIn(ground, file)[service];
   const spec = withImages(service, given ?? recorded.spec, wish.image ?? []);
   return requestChange(sources, ground, { service, spec }, wish);

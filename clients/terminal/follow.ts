@@ -8,6 +8,7 @@ import { setLongTimeout } from '../long-timeout.ts';
 import { lastProgressOf, lookAgain } from '../operations/explain.ts';
 import type { Look } from '../operations/explain.ts';
 import { failureOf } from '../operations/outcome.ts';
+import { printable } from '../../domain/printable.ts';
 import type { FollowOptions, Outcome } from './conclude.ts';
 import type { Presenter, Screen } from './presenter.ts';
 import { openScreen } from './screen.ts';
@@ -26,7 +27,9 @@ export async function follow<R>(
   const { runId, type } = await handle.describe();
   const ownScreen = presenter?.follow({ id: operation, type });
   if (ownScreen === undefined)
-    process.stderr.write(`${operation}  ${uiLink(context, { id: operation, runId }) ?? ''}`.trimEnd() + '\n');
+    process.stderr.write(
+      `${printable(operation)}  ${uiLink(context, { id: operation, runId }) ?? ''}`.trimEnd() + '\n',
+    );
   const stop = new AbortController();
   const interrupt = (): void => stop.abort();
   process.once('SIGINT', interrupt);

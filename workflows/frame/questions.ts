@@ -4,6 +4,7 @@ import type { FailureType } from '../../domain/errors.ts';
 import type { Question } from '../../domain/explain.ts';
 import { isSchedule, type OperationInput, type OperationRow } from '../../domain/operations/row.ts';
 import { reasonOf, shortened } from '../../domain/reasons/failure.ts';
+import { markdownSummary } from '../../domain/markdown.ts';
 import type { Account } from './account.ts';
 import { failureType, keeping } from './failure-types.ts';
 
@@ -48,7 +49,7 @@ async function pose(account: Account, question: Asked, deadlineMs: number): Prom
   account.open(mine);
   try {
     await condition(() => decision() !== undefined, deadlineMs, {
-      summary: `deadline of question: ${question.text}`.slice(0, 200),
+      summary: markdownSummary(`deadline of question: ${question.text}`),
     });
     return decision()?.choice ?? question.default;
   } finally {

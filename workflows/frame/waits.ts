@@ -1,6 +1,7 @@
 import { CancellationScope, isCancellation, sleep } from '@temporalio/workflow';
 import { LONGEST_MS } from '../../domain/durations.ts';
 import type { Wait } from '../../domain/explain.ts';
+import { markdownSummary } from '../../domain/markdown.ts';
 
 export interface WaitNote extends Omit<Wait, 'since'> {
   /** After this long people are told: state `blocked`. */
@@ -53,7 +54,7 @@ export class Waits {
     let isLate = false;
     const alarm = clock.run(async () => {
       await sleep(Math.min(progressMs, LONGEST_MS), {
-        summary: `progress deadline of: ${what}`.slice(0, 200),
+        summary: markdownSummary(`progress deadline of: ${what}`),
       });
       isLate = true;
       this.#late += 1;
