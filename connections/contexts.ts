@@ -1,12 +1,12 @@
 /**
  * Contexts hold connections, as in kubectl: where Temporal is, which AWS account and region, the zone store, the
- * environment. Each is a file `<home>/contexts/<name>.yaml`; that of `sandbox` lies in the sandbox's home while it is up.
+ * environment. Each is a file `<home>/contexts/<name>.yaml` or `.yml`; that of `sandbox` lies in the sandbox's home while it is up.
  *
  * `ZONEWRIGHT_CONTEXT` wins over `zonewright context use`, which wins over a sandbox that is up.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { type ContextFile, contextSchema, sandboxContextFile, sandboxHomeIn } from '../domain/context.ts';
 import { contextNotes } from '../domain/deprecated-keys.ts';
 import { parse } from '../domain/parse.ts';
@@ -37,8 +37,14 @@ export const configHome = (): string =>
   join(process.env['XDG_CONFIG_HOME'] ?? join(homedir(), '.config'), 'zonewright');
 
 const contextsFolder = (): string => join(configHome(), 'contexts');
-/** The file of the context with this name, whether or not it exists. */
-export const contextPath = (name: string): string => join(contextsFolder(), `${name}.yaml`);
+const EXTENSION = /\.ya?ml$/;
+
+/** The file of the context with this name, whether or not it exists. `.yaml` wins over `.yml`. */
+export function contextPath(name: string): string {
+  const [yaml, yml] = [join(contextsFolder(), `${name}.yaml`), join(contextsFolder(), `${name}.yml`)];
+  return !existsSync(yaml) && existsSync(yml) ? yml : yaml;
+}
+
 const currentFile = (): string => join(configHome(), 'current-context');
 const sandboxFile = (): string => sandboxContextFile(sandboxHomeIn(process.env));
 const sandboxIsUp = (): boolean => existsSync(sandboxFile());
@@ -46,8 +52,10 @@ const sandboxIsUp = (): boolean => existsSync(sandboxFile());
 /** Names of all contexts there are, the built-in one included while a sandbox is up. */
 export function contextNames(): string[] {
   const folder = contextsFolder();
-  const files = existsSync(folder) ? readdirSync(folder).filter((name) => name.endsWith('.yaml')) : [];
-  const names = files.map((name) => basename(name, '.yaml')).filter((name) => name !== SANDBOX);
+  const files = existsSync(folder) ? readdirSync(folder).filter((name) => EXTENSION.test(name)) : [];
+  const names = [...new Set(files.map((name) => name.replace(EXTENSION, '')))].filter(
+    (name) => name !== SANDBOX,
+  );
   return (sandboxIsUp() ? [...names, SANDBOX] : names).toSorted();
 }
 

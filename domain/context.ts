@@ -5,10 +5,25 @@ import { deprecatedTemporalKeys } from './deprecated-keys.ts';
 import { REGION } from './partitions.ts';
 import { WORKER_ROLES } from './policy-hosts.ts';
 import { ZONES } from './zone/addresses.ts';
+import { domainName, text } from './zone/fields.ts';
+import { zoneNumber } from './zone/zone-names.ts';
 
-const hostAndPort = z
-  .string()
-  .regex(/^(\[[\da-f:]+\]|[\w.-]+):\d+$/i, 'host:port, e.g. "temporal.example.com:7233"');
+const endpointFrom = (lowestPort: number) =>
+  z
+    .string()
+    .regex(/^(\[[\da-f:]+\]|[\w.-]+):\d+$/i, 'host:port, e.g. "temporal.example.com:7233"')
+    .refine((address) => {
+      const port = Number(/:(\d+)$/.exec(address)?.[1] ?? lowestPort);
+      return port >= lowestPort && port <= 65_535;
+    }, `a port from ${lowestPort} to 65535`);
+const hostAndPort = endpointFrom(1);
+const webUrl = (example: string) =>
+  z.url({ protocol: /^https?$/, error: `a URL that begins with http:// or https://, e.g. "${example}"` });
+// https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html
+const bucket = text(
+  /^(?!.*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
+  'an S3 bucket name: 3 to 63 lower-case letters, digits, dots and dashes, without "s3://"',
+);
 /** Of this computer. */
 const OWN = /^(127\.[\d.]+|localhost|\[::1\]):/;
 const file = z.string().min(1, 'path of a PEM file');
@@ -17,8 +32,8 @@ export const contextSchema = z.strictObject({
   temporal: z
     .strictObject({
       address: hostAndPort,
-      namespace: z.string().min(1),
-      ui: z.url('a URL, e.g. "https://temporal.example.com"').exactOptional().meta({
+      namespace: z.string().regex(/^\S(.*\S)?$/, 'the name of a Temporal namespace'),
+      ui: webUrl('https://temporal.example.com').exactOptional().meta({
         description: 'The Temporal UI, for links to operations; absent where people cannot reach one.',
       }),
       tls: z
@@ -32,7 +47,7 @@ export const contextSchema = z.strictObject({
       apiKeyFile: z.string().min(1, 'path of a file with an API key').exactOptional().meta({
         description: 'The key by which Temporal Cloud knows whoever uses this context; it wants "tls", too.',
       }),
-      plaintext: z.literal(true).exactOptional().meta({
+      plaintext: z.literal(true, { error: 'true or false' }).exactOptional().meta({
         description:
           "Without TLS, also to another computer: for networks that are nobody else's, as in docker-compose.yml.",
       }),
@@ -50,7 +65,7 @@ export const contextSchema = z.strictObject({
   zoneProxy: z
     .strictObject({
       address: hostAndPort.meta({ description: 'The proxy as borders of zones reach it.' }),
-      listen: hostAndPort.meta({ description: 'Where "node workers/zone-proxy.ts" listens.' }),
+      listen: endpointFrom(0).meta({ description: 'Where "node workers/zone-proxy.ts" listens.' }),
       certFile: file,
       keyFile: file,
       caFile: file.exactOptional().meta({
@@ -78,7 +93,7 @@ export const contextSchema = z.strictObject({
         description:
           'Roles that workers take on, by host, where their computers have none of their own that may do the work.',
       }),
-    endpoint: z.url('a URL, e.g. "https://aws.example.com"').exactOptional(),
+    endpoint: webUrl('https://aws.example.com').exactOptional(),
     credentials: z
       .strictObject({ accessKeyId: z.string().min(1), secretAccessKey: z.string().min(1) })
       .exactOptional()
@@ -87,31 +102,18 @@ export const contextSchema = z.strictObject({
           "For the sandbox, whose keys open nothing else; other contexts name a profile or rely on the machine's role.",
       }),
   }),
-  store: z.strictObject({ bucket: z.string().min(3, 'the name of an S3 bucket') }),
+  store: z.strictObject({ bucket }),
   environment: z.strictObject({
     name: z.string().min(1),
-    domain: z.string().min(1),
+    domain: domainName,
     names: z.array(z.string().min(1)).exactOptional().meta({
       description:
         'Names that lead to the promoted zone beside "*.<domain>": the domain itself, or names below it.',
     }),
     zones: z
-      .union(
-        [
-          z.enum(['odd', 'even']),
-          z
-            .array(
-              z
-                .int()
-                .min(0)
-                .max(ZONES - 1),
-            )
-            .min(1),
-        ],
-        {
-          error: `"odd", "even", or a list of whole numbers from 0 to ${ZONES - 1}`,
-        },
-      )
+      .union([z.enum(['odd', 'even']), z.array(zoneNumber).min(1)], {
+        error: `"odd", "even", or a list of whole numbers from 0 to ${ZONES - 1}`,
+      })
       .exactOptional()
       .meta({
         description:

@@ -14,7 +14,7 @@ export const deprecatedTemporalKeys = (address: z.ZodString) => ({
 
 export const deprecatedPolicyKeys = {
   temporalUi: z
-    .url('a URL, e.g. "https://temporal.example.com"')
+    .url({ protocol: /^https?$/, error: 'a URL, e.g. "https://temporal.example.com"' })
     .exactOptional()
     .meta({ deprecated: true, description: `Deprecated: ${TEMPORAL_UI}.` }),
 };

@@ -1,7 +1,8 @@
 import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from './errors.ts';
 import { knownKeys } from './known-keys.ts';
-import { nearestWord } from './spelling.ts';
+import { invisibleCharacterIn, nearestWord } from './spelling.ts';
+import { sourceTextOf } from './written-forms.ts';
 
 /**
  * Parses what a person or another program gave.
@@ -28,17 +29,17 @@ export const EVEN_IF_WRONG = {
     typeof value === 'object' && value !== null && !Array.isArray(value),
 };
 
+const valueAt = (root: unknown, path: readonly PropertyKey[]): unknown =>
+  path.reduce<unknown>((at, key) => (at as Record<PropertyKey, unknown> | null | undefined)?.[key], root);
+
 function describeIssue(issue: z.core.$ZodIssue, root: unknown, schema: z.ZodType): InputIssue[] {
-  const value = issue.path.reduce<unknown>(
-    (at, key) => (at as Record<PropertyKey, unknown> | null | undefined)?.[key],
-    root,
-  );
+  const value = valueAt(root, issue.path);
   if (issue.code === 'unrecognized_keys') {
     const known = knownKeys(schema, issue.path);
     return issue.keys.map((key) => ({
       path: pathText([...issue.path, key]),
       value: (value as Record<string, unknown> | undefined)?.[key],
-      expected: noSuchKey(key, known),
+      expected: noSuchKey(key, known) + invisibleCause(key),
     }));
   }
   if (issue.code === 'invalid_union') {
@@ -49,7 +50,31 @@ function describeIssue(issue: z.core.$ZodIssue, root: unknown, schema: z.ZodType
       );
     }
   }
-  return [{ path: pathText(issue.path), value, expected: expectation(issue, value) }];
+  const key = issue.path.at(-1) ?? '';
+  const source = sourceTextOf(valueAt(root, issue.path.slice(0, -1)), key);
+  const cause =
+    value === null ? nullCause(source) : invisibleCause(issue.code === 'invalid_key' ? key : value);
+  return [
+    {
+      path: pathText(issue.path),
+      value,
+      ...(source === undefined ? {} : { source: source || '(empty)' }),
+      expected: expectation(issue, value) + cause,
+    },
+  ];
+}
+
+/** @param source how a file wrote the null */
+function nullCause(source: string | undefined): string {
+  if (source === undefined) return '';
+  return source === ''
+    ? '; it has no value: write one ("" is empty text, [] an empty list), or remove it'
+    : `; YAML reads ${source} as no value: put it in quotes if it is text`;
+}
+
+function invisibleCause(written: unknown): string {
+  const invisible = typeof written === 'string' ? invisibleCharacterIn(written) : undefined;
+  return invisible === undefined ? '' : `; it has ${invisible}`;
 }
 
 function noSuchKey(key: string, known: readonly string[]): string {
@@ -71,7 +96,11 @@ function expectation(issue: z.core.$ZodIssue, value?: unknown): string {
   }
   switch (issue.code) {
     case 'invalid_type':
-      if (issue.expected === 'boolean' && typeof value === 'string' && value.toLowerCase() in OLD_BOOLEANS)
+      if (
+        issue.expected === 'boolean' &&
+        typeof value === 'string' &&
+        Object.hasOwn(OLD_BOOLEANS, value.toLowerCase())
+      )
         return `${OLD_BOOLEANS[value.toLowerCase()]}: "${value}" is text since YAML 1.2`;
       return TYPES[issue.expected] ?? `${article(issue.expected)} ${issue.expected}`;
     case 'invalid_value':

@@ -17,11 +17,28 @@ export const ZONE_NAME = /^zone(\d\d)$/;
 /** Optional sections whose subject exists without them, so that `false` would promise what does not happen. */
 const NEVER_OFF = new Set(['health', 'strategy', 'rootVolume', 'etcdVolume', 'source']);
 
+const sourceTexts = new WeakMap<object, Map<PropertyKey, string>>();
+
+/** Remembers how a value of a list or map was written, for messages: `1.50`, `0x1F`, `~`. */
+export function keepSourceText(holder: object, key: PropertyKey, source: string): void {
+  sourceTexts.set(holder, (sourceTexts.get(holder) ?? new Map<PropertyKey, string>()).set(key, source));
+}
+
+/** Undefined where the value is not from a file, or prints as it was written. */
+export const sourceTextOf = (holder: unknown, key: PropertyKey): string | undefined =>
+  sourceTexts.get(holder as object)?.get(key);
+
 const expects = (schemas: readonly Schema[], ...types: readonly string[]): boolean =>
   schemas.flatMap(alternatives).some(({ _zod: { def } }) => types.includes(def.type));
 
 const parsedBy = (schemas: readonly Schema[], value: unknown): { readonly data: unknown } | undefined =>
   schemas.map((schema) => z.safeParse(schema, value)).find(({ success }) => success) as { data: unknown };
+
+/** The default of a field; undefined where the field is required. */
+function whenLeftOut(schemas: readonly Schema[]): { readonly data: unknown } | undefined {
+  const optional = schemas.find(({ _zod }) => _zod.optin !== undefined);
+  return optional && { data: z.safeParse(optional, undefined).data };
+}
 
 /**
  * The value of a scalar at a place where one of `schemas` is expected.
@@ -42,8 +59,9 @@ export function scalarFor(schemas: readonly Schema[], value: unknown, source: st
 function fromText(schemas: readonly Schema[], text: string): unknown {
   const meant = otherMeaning(schemas, text);
   if (meant === undefined || parsedBy(schemas, text) !== undefined) return text;
-  // Where neither fits, the message shows the text.
-  return parsedBy(schemas, meant) === undefined ? text : meant;
+  // A number that is out of range is refused for its range, not for its quotes.
+  const isNumber = typeof meant === 'number' && expects(schemas, 'number') && !expects(schemas, 'string');
+  return isNumber || parsedBy(schemas, meant) !== undefined ? meant : text;
 }
 
 function otherMeaning(schemas: readonly Schema[], text: string): number | boolean | undefined {
@@ -66,7 +84,7 @@ export function fieldFor(schemas: readonly Schema[], key: string, value: unknown
 /** What a key without a value stands for: `undefined` for leaving it out, `null` where that is not clear. */
 export function emptySection(schemas: readonly Schema[]): unknown {
   if (!expects(schemas, 'object', 'record', 'array') || parsedBy(schemas, null) !== undefined) return null;
-  const absent = parsedBy(schemas, undefined);
+  const absent = whenLeftOut(schemas);
   if (absent === undefined) return expects(schemas, 'array') && parsedBy(schemas, []) ? [] : null;
   // A list whose entries are all commented out could mean its default entries or none.
   return Array.isArray(absent.data) && absent.data.length > 0 ? null : undefined;
@@ -75,6 +93,6 @@ export function emptySection(schemas: readonly Schema[]): unknown {
 /** True for an option that is off unless it is given. */
 export function canBeOff(schemas: readonly Schema[], key: string): boolean {
   if (NEVER_OFF.has(key) || !expects(schemas, 'object', 'record', 'literal')) return false;
-  const absent = parsedBy(schemas, undefined);
+  const absent = whenLeftOut(schemas);
   return absent !== undefined && absent.data === undefined;
 }

@@ -4,9 +4,9 @@ import type { Document, Node, Pair, YAMLMap } from 'yaml';
 import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from './errors.ts';
 import { schemasAt } from './known-keys.ts';
-import { LIMITS, WITHIN } from './limits.ts';
+import { LIMITS, RESERVED_KEY, WITHIN } from './limits.ts';
 import { invisibleCharacterIn } from './spelling.ts';
-import { fieldFor, scalarFor } from './written-forms.ts';
+import { fieldFor, keepSourceText, scalarFor } from './written-forms.ts';
 
 type Schema = z.core.$ZodType;
 
@@ -160,7 +160,9 @@ class Tree {
     if (isScalar(node)) return scalarFor(schemas, node.value, node.source ?? '');
     if (isSeq(node)) {
       const entry = schemasAt(schemas, 0);
-      return node.items.map((item) => this.value(item, entry));
+      const list = node.items.map((item) => this.value(item, entry));
+      for (const [at, item] of node.items.entries()) this.#keepSource(list, at, list[at], item);
+      return list;
     }
     const fields = this.#fields.get(node);
     if (fields === undefined) return null;
@@ -168,7 +170,15 @@ class Tree {
       const field = schemasAt(schemas, key);
       return [key, fieldFor(field, key, this.value(item, field))] as const;
     });
-    return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+    const map = Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+    for (const [key, value] of entries) this.#keepSource(map, key, value, fields.get(key));
+    return map;
+  }
+
+  #keepSource(holder: object, key: PropertyKey, value: unknown, written: unknown): void {
+    const node = this.#resolved(written);
+    if (!isScalar(node) || node.source === undefined || typeof value === 'string') return;
+    if (value === null || JSON.stringify(value) !== node.source) keepSourceText(holder, key, node.source);
   }
 
   #resolved(node: unknown): unknown {
@@ -239,8 +249,7 @@ class Tree {
     const text = isScalar(node) && (node.source !== '' || node.value !== null) ? node.source : undefined;
     if (text === undefined)
       this.#report(key, 'a key that is text, in quotes where it could be something else');
-    // zod drops this key without a word.
-    if (text === '__proto__' && this.#hasSchema) this.#report(key, 'another key: "__proto__" is reserved');
+    if (text === '__proto__' && this.#hasSchema) this.#report(key, RESERVED_KEY);
     return text ?? '';
   }
 

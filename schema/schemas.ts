@@ -7,6 +7,7 @@ import { priceListSchema } from '../domain/prices.ts';
 import { recipeFileSchema } from '../domain/recipe.ts';
 import { servicesSchema } from '../domain/services/spec.ts';
 import { zoneFileSchema } from '../domain/zone/spec.ts';
+import { addWrittenForms } from './editor-forms.ts';
 
 export const FILE_SCHEMAS = {
   zone: zoneFileSchema,
@@ -22,7 +23,11 @@ export const FILE_SCHEMAS = {
 export const jsonSchemas = (): Record<string, object> =>
   Object.fromEntries(
     Object.entries(FILE_SCHEMAS).map(([name, one]) => {
-      const { $schema, ...schema } = z.toJSONSchema(one, { io: 'input', unrepresentable: 'any' });
+      const { $schema, ...schema } = z.toJSONSchema(one, {
+        io: 'input',
+        unrepresentable: 'any',
+        override: addWrittenForms,
+      });
       return [name, { $schema, title: `zonewright ${name.replace('-', ' ')}`, ...schema }];
     }),
   );

@@ -25,6 +25,7 @@ export function addListCommands(op: Command): void {
     .option('--limit <count>', 'at most so many', whole(1, undefined, 'a whole number above 0'), 50)
     .action(
       verb(async (output, filter: OperationFilter) => {
+        await mustBeZone(filter.zone);
         const operations = await withTemporal((session) => list(session, output, filter));
         const documents = operations.map(({ said: _said, ...one }) => one);
         const rows = operations.map(rowOf);
@@ -39,6 +40,7 @@ export function addListCommands(op: Command): void {
     .description('every operation with its record (input, decisions, steps, outcome), as JSON lines')
     .action(
       verb(async (_output, filter: OperationFilter) => {
+        await mustBeZone(filter.zone);
         await mustBeType(filter.type);
         const { exportOperations } = await import('../operations/history.ts');
         const all = { ...filter, all: true, limit: Infinity };
@@ -99,10 +101,21 @@ async function warnOfUnservedVersions({ client }: Session, output: Output): Prom
     output.progress(`warning: no worker runs version ${one.version}, so ${unservedAdvice(one)}`);
 }
 
+/** @throws {ClientError} for a name that no zone can have */
+async function mustBeZone(zone: string | undefined): Promise<void> {
+  if (zone === undefined) return;
+  const { zoneNameSchema } = await import('../../domain/zone/zone-names.ts');
+  const [issue] = zoneNameSchema.safeParse(zone).error?.issues ?? [];
+  if (issue === undefined) return;
+  throw new ClientError(EXIT.usage, `Cannot list operations of zone "${zone}"`, {
+    expectation: issue.message,
+  });
+}
+
 /** @throws {ClientError} for a type that no operation has: an empty list would read as if there were none */
 async function mustBeType(type: string | undefined): Promise<void> {
   const { operations } = await import('../../domain/operations.ts');
-  if (type === undefined || type in operations) return;
+  if (type === undefined || Object.hasOwn(operations, type)) return;
   const { nearestWord } = await import('../../domain/spelling.ts');
   const types = Object.keys(operations);
   const nearest = nearestWord(type, types);

@@ -7,6 +7,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { Notification } from './notification.ts';
 import { PATIENCE_MS } from './send.ts';
 import type { Receiver } from './settings.ts';
+import { ownValue } from '../../domain/own-value.ts';
 
 export const OUTBOX = 'notifications/outbox.json';
 
@@ -75,7 +76,7 @@ export function take({ events }: Outbox, receivers: readonly Receiver[], now: nu
   const awake = receivers.filter((one) => !isQuiet(one, now));
   return Object.entries(events).flatMap(([key, { notification, to }]) =>
     awake.flatMap((receiver): Letter[] => {
-      const tried = to[receiver.name];
+      const tried = ownValue(to, receiver.name);
       if (tried === undefined || tried.next > now) return [];
       const attempts = tried.attempts + 1;
       const rest = Math.min(1.5 * PATIENCE_MS * 2 ** tried.attempts, LONGEST_REST_MS);

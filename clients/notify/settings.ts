@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
 import { operations } from '../../domain/operations.ts';
 import { parse } from '../../domain/parse.ts';
+import { zoneNameSchema } from '../../domain/zone/zone-names.ts';
 import { secret, type Environment } from '../secret.ts';
 import { readYamlFile } from '../yaml-file.ts';
 import { EVENTS } from './notification.ts';
@@ -47,7 +48,7 @@ const receiver = z
       .min(1)
       .default(EVENTS.filter((event) => event !== 'done'))
       .meta({ description: 'All but "done" where none are named.' }),
-    zones: z.array(z.string().min(1)).min(1).exactOptional().meta({ description: 'Of these only.' }),
+    zones: z.array(zoneNameSchema).min(1).exactOptional().meta({ description: 'Of these only.' }),
     types: z
       .array(z.enum(Object.keys(operations)))
       .min(1)

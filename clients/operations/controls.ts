@@ -5,6 +5,8 @@ import {
   WorkflowUpdateRPCTimeoutOrCancelledError,
 } from '@temporalio/client';
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
+import { InvalidInput } from '../../domain/errors.ts';
+import { inputLimitIssue } from '../../domain/limits.ts';
 import { firstRunOf } from '../../domain/operation-id.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { TAKEN_UP_MS } from '../../connections/pollers.ts';
@@ -42,6 +44,8 @@ export async function controlOperation(
   request: ControlRequest,
   updateId: string = crypto.randomUUID(),
 ): Promise<string> {
+  const tooLong = inputLimitIssue(request);
+  if (tooLong !== undefined) throw new InvalidInput(`the request to ${control} "${name}"`, [tooLong]);
   const operation = await describeWorkflow(client, name);
   // It may go on as a new run at any moment.
   const firstExecutionRunId = firstRunOf(operation);

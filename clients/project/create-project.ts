@@ -67,7 +67,7 @@ export function createAwsProject(directory: string, options: ProjectOptions): Pr
     return createProject(directory, settings, project, []);
   }
   const text = contextText(settings);
-  parse(contextSchema, parseYaml(text, contextFile), 'the new context');
+  parse(contextSchema, parseYaml(text, contextFile, contextSchema), 'the new context');
   return createProject(directory, settings, project, [{ path: contextFile, text }]);
 }
 
@@ -85,7 +85,7 @@ function createProject(
   const zoneFile = zoneFileIn(directory);
   const servicesFile = servicesFileIn(directory);
   const text = zoneText(settings);
-  const spec = parse(zoneSpecSchema, parseYaml(text, zoneFile), 'the new zone file');
+  const spec = parse(zoneSpecSchema, parseYaml(text, zoneFile, zoneSpecSchema), 'the new zone file');
   checkDirectory(directory);
   const files = [...otherFiles, { path: zoneFile, text }, { path: servicesFile, text: SERVICES_TEXT }];
   writeAll(files);

@@ -56,10 +56,7 @@ export const defaultAvailabilityZones = (region: string): string[] =>
   (ZONE_LETTERS[region] ?? ['a', 'b', 'c']).map((letter) => `${region}${letter}`);
 
 const zoneFields = zoneFileSchema.shape;
-const hostAndPort = contextSchema.shape.temporal.shape.address.refine(
-  (address) => (portOf(address) >= 1 && portOf(address) <= 65_535) || !/:\d+$/.test(address),
-  'a port from 1 to 65535',
-);
+const hostAndPort = contextSchema.shape.temporal.shape.address;
 
 const RULES = {
   region: zoneFields.region,
@@ -70,11 +67,7 @@ const RULES = {
   ),
   availabilityZones: zoneFields.availabilityZones,
   sshFrom: zoneFields.border.shape.sshFrom,
-  // https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html
-  bucket: text(
-    /^(?!.*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
-    'an S3 bucket name: 3 to 63 lower-case letters, digits, dots and dashes',
-  ),
+  bucket: contextSchema.shape.store.shape.bucket,
   profile: text(/^\S(.*\S)?$/, 'the name of an AWS profile'),
   temporal: hostAndPort,
   namespace: text(/^\S+$/, 'the name of a Temporal namespace'),

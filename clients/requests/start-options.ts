@@ -1,6 +1,7 @@
 /** Options that every operation can be started with, from wherever: each is written here and nowhere else. */
 import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
+import { inputLimitIssue } from '../../domain/limits.ts';
 import type { operationInput } from '../../domain/operations/row.ts';
 import { durationMs } from '../duration.ts';
 
@@ -78,6 +79,8 @@ export function startFields(given: (name: string) => string | undefined): StartF
     if (own === undefined) issues.push({ path: `--${name}`, value, expected });
     Object.assign(fields, own);
   }
+  const tooLong = inputLimitIssue(fields);
+  if (tooLong !== undefined) issues.push({ ...tooLong, path: `--${tooLong.path}` });
   if (issues.length > 0) throw new InvalidInput('the options', issues);
   return fields;
 }

@@ -1,20 +1,16 @@
-import { readFile } from 'node:fs/promises';
 import { stringify } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
 import { CATALOG, catalogSchema, convertCatalog, type Converted } from '../../domain/services/pki-catalog.ts';
-import { parseManifests } from '../zones/manifest-text.ts';
+import { parseYamlDocuments } from '../../domain/yaml.ts';
+import { readUserFile } from '../yaml-file.ts';
 
 /** @throws {InvalidInput} where the file has no catalogue, or a wrong one */
 export async function readCatalogs(file: string): Promise<Converted[]> {
-  const text = await readFile(file, 'utf8').catch((cause: unknown) => {
-    throw new InvalidInput(
-      'the catalogue',
-      [{ path: 'file', value: file, expected: 'a file that can be read' }],
-      { cause },
-    );
-  });
-  const documents = parseManifests(text, file) as ({ readonly schema?: unknown } | null)[];
+  const bytes = await readUserFile(file, 'the catalogue');
+  const documents = parseYamlDocuments(bytes, file, catalogSchema) as ({
+    readonly schema?: unknown;
+  } | null)[];
   const catalogs = documents.filter((document) => document?.schema === CATALOG);
   if (catalogs.length > 0)
     return catalogs.flatMap((catalog) => convertCatalog(parse(catalogSchema, catalog, file)));

@@ -15,6 +15,15 @@ import { readYamlFile } from '../yaml-file.ts';
  */
 export async function readServices(path: string): Promise<ServicesSpec> {
   const written = await readYamlFile(path, 'the services', servicesSchema);
+  // Plans and records look services up in plain objects, where this name always finds a function.
+  if (Object.hasOwn(written ?? {}, 'constructor'))
+    throw new InvalidInput(path, [
+      {
+        path: 'constructor',
+        value: 'constructor',
+        expected: 'another name for the service: this one is reserved',
+      },
+    ]);
   for (const note of servicesNotes(written)) noteDeprecated(`${path}: ${note}`);
   return parse(servicesSchema, withoutIdleServices(written), path);
 }

@@ -8,6 +8,7 @@ import { labelKey, labelValue } from './fields.ts';
 import { admissionStep } from './machine-steps.ts';
 import { mustBeActive, type ManifestEntry, type ZoneManifest } from './manifest.ts';
 import { GROUP, groupsIn } from './node-labels.ts';
+import { ownValue } from '../own-value.ts';
 
 /** Labels as a person wants them; `null` takes one away. Of those that zonewright sets, groups alone may be changed. */
 const wantedKey = labelKey((key) => key.startsWith(GROUP), `, but for groups: "${GROUP}<group>"`);
@@ -59,7 +60,7 @@ export function planLabels(
     throw new ZonewrightError('Conflict', `Cannot label ${machine} of zone "${zone}": ${why}`);
   }
   const { node, instanceId, labels: all } = found.plan as PlanOf<'node-admission'>;
-  const before = Object.fromEntries(Object.keys(labels).map((key) => [key, all[key] ?? null]));
+  const before = Object.fromEntries(Object.keys(labels).map((key) => [key, ownValue(all, key) ?? null]));
   const next = Object.fromEntries(
     Object.entries({ ...all, ...labels }).filter((label): label is [string, string] => label[1] !== null),
   );

@@ -7,7 +7,7 @@ const hardware = {
   instanceType,
   rootVolume: rootVolume.optional(),
   tenancy: z.literal('dedicated', { error: '"dedicated", or nothing for shared hardware' }).optional(),
-  ephemeral: z.literal(true, { error: 'true, or nothing' }).optional().meta({
+  ephemeral: z.literal(true, { error: 'true or false' }).optional().meta({
     description:
       'The NVMe disks that come with its type are /srv/scratch/0, /srv/scratch/1 …; empty after each stop.',
   }),
@@ -25,7 +25,7 @@ export const border = z.strictObject({
     .meta({ description: 'Spread over the availability zones; each has a reserved address.' }),
   /** TCP ports open to everybody. */
   publicPorts: z.array(wholeNumber(1, 65_535)).max(20).default([80, 443]),
-  loadBalancer: z.literal(true, { error: 'true, or nothing' }).optional().meta({
+  loadBalancer: z.literal(true, { error: 'true or false' }).optional().meta({
     description:
       'Public names lead to a network load balancer, which passes a dead border by within seconds.',
   }),

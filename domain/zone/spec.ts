@@ -4,7 +4,7 @@ import { imageRules } from './image-rules.ts';
 import { EVEN_IF_WRONG, wrongKeys } from '../parse.ts';
 import { REGION } from '../partitions.ts';
 import { hostPath } from './host-paths.ts';
-import { AVAILABILITY_ZONES, ENVIRONMENTS, ZONES } from './addresses.ts';
+import { AVAILABILITY_ZONES, ENVIRONMENTS } from './addresses.ts';
 import { aclSchema } from './acl.ts';
 import { alertsSchema } from './alerts.ts';
 import { disagreements } from './agreement.ts';
@@ -25,6 +25,7 @@ import { api, border, director, selfReplace, workers } from './machine-fields.ts
 import { signInSchema } from './sign-in.ts';
 import { tagsSchema } from './tags.ts';
 import { hostsSchema } from '../hosts.ts';
+import { zoneName, zoneNumber } from './zone-names.ts';
 
 const environment = z.strictObject({
   /** As people call it; what tells environments apart is their domain. */
@@ -105,7 +106,7 @@ const dns = z
 
 const fields = z.strictObject({
   environment,
-  zone: wholeNumber(0, ZONES - 1).meta({
+  zone: zoneNumber.meta({
     description: 'Index of the zone: 3 is zone03. A file without it creates the first that is free.',
   }),
   region: text(REGION, 'an AWS region, e.g. "us-east-1"'),
@@ -159,8 +160,7 @@ export const zoneFileSchema = fields.partial({ zone: true });
 export type ZoneSpec = z.output<typeof zoneSpecSchema>;
 export type ZoneSpecInput = z.input<typeof zoneSpecSchema>;
 
-/** `zone03` */
-export const zoneName = (index: number): string => `zone${String(index).padStart(2, '0')}`;
+export { zoneName };
 /** `zone03.prod.example.com` */
 export const zoneDomain = (spec: Pick<ZoneSpec, 'environment' | 'zone'>): string =>
   `${zoneName(spec.zone)}.${spec.environment.domain}`;

@@ -11,13 +11,16 @@ const MOST = 20;
 // What every service takes: https://docs.aws.amazon.com/tag-editor/latest/userguide/tagging.html#tag-conventions
 const key = text(
   /^[\w .:/=+@-]{1,128}$/,
-  'the key of a tag: at most 128 letters, digits, spaces and "_.:/=+@-"',
+  'the key of a tag: at most 128 ASCII letters, digits, spaces and "_.:/=+@-"',
 ).refine((name) => !/^(aws:|zonewright:|kubernetes\.io\/|name$)/i.test(name), {
   error: 'another key: "Name", "aws:", "zonewright:" and "kubernetes.io/" are taken',
 });
 
 export const tagsSchema = z
-  .record(key, text(/^[\w .:/=+@-]{0,256}$/, 'a text of at most 256 letters, digits, spaces and "_.:/=+@-"'))
+  .record(
+    key,
+    text(/^[\w .:/=+@-]{0,256}$/, 'a text of at most 256 ASCII letters, digits, spaces and "_.:/=+@-"'),
+  )
   .refine((tags) => Object.keys(tags).length <= MOST, { error: `at most ${MOST} tags` })
   .refine(
     (tags) => new Set(Object.keys(tags).map((name) => name.toLowerCase())).size === Object.keys(tags).length,

@@ -1,4 +1,5 @@
 /** Labels and groups that a zone's file has changed are changed on the nodes that are there. */
+import { ownValue } from '../own-value.ts';
 import { isSame } from '../same.ts';
 import { planLabels, type LabelPlan } from './label.ts';
 import { withMade, type ZoneManifest } from './manifest.ts';
@@ -33,7 +34,9 @@ export function relabelling(
       { ...manifest.spec.labels, ...ofPool(manifest.spec, pool) },
       { ...spec.labels, ...successorOf(manifest.spec, spec, pool) },
     );
-    const open = Object.entries(changes).filter(([key, value]) => has && (has[key] ?? null) !== value);
+    const open = Object.entries(changes).filter(
+      ([key, value]) => has && (ownValue(has, key) ?? null) !== value,
+    );
     return open.length === 0
       ? []
       : [planLabels(manifest, { recorded: {} }, { machine, labels: Object.fromEntries(open) })];

@@ -160,20 +160,20 @@ suite('notifications', () => {
   test('an operation that waits for longer than it should is stuck, and asks nothing', async (t) => {
     const hook = await WebhookReceiver.open(t);
     const wait = { giveUpMs: 600 * SECOND, progressMs: SECOND };
-    const run = await toys.start({ zone: 'zone16', wait }, (cloud) =>
+    const run = await toys.start({ zone: 'zone10', wait }, (cloud) =>
       cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: SECOND }),
     );
     await eventually(
-      () => listOperations(toys.client, { zone: 'zone16', limit: 10 }),
+      () => listOperations(toys.client, { zone: 'zone10', limit: 10 }),
       ([found]) => found?.said?.state === 'blocked',
     );
     const { one } = await notifier(await place('stuck'), {
-      a: { webhook: hook.settings, zones: ['zone16'] },
+      a: { webhook: hook.settings, zones: ['zone10'] },
     });
     for (const minutes of [0, 1, 20]) await one.look(Date.now() + minutes * 60 * SECOND);
     assert.deepEqual(
       hook.heard.map(({ body }) => [body.event, body.text]),
-      [['blocked', 'ToyZone of zone16 is stuck: waits for the toy to settle']],
+      [['blocked', 'ToyZone of zone10 is stuck: waits for the toy to settle']],
     );
     await run.handle.terminate();
   });

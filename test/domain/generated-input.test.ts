@@ -130,7 +130,7 @@ const property = <S extends z.ZodType>(
 ) =>
   fc.asyncProperty(wishes, async (wish) => {
     try {
-      const read = parse(schema, parseYaml(textOf(document, wish), 'it'), 'it');
+      const read = parse(schema, parseYaml(textOf(document, wish), 'it', schema), 'it');
       assert.deepEqual(parse(schema, read, 'it'), read, 'what was read is read as the same');
       await use(read);
     } catch (error) {

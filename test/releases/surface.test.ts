@@ -96,7 +96,7 @@ async function readUserFile(path: string): Promise<unknown> {
   const file = join(RELEASES, path);
   return kind === 'services'
     ? readServices(file)
-    : parse(FILE_SCHEMAS[kind], await readYamlFile(file, path), path);
+    : parse(FILE_SCHEMAS[kind], await readYamlFile(file, path, FILE_SCHEMAS[kind]), path);
 }
 
 test('a release cannot be recorded before its histories', async (t) => {

@@ -1,5 +1,6 @@
 import { ApplicationFailure, setHandler } from '@temporalio/workflow';
 import { controlArgs, decideArgs, pausedBy } from '../../domain/explain.ts';
+import { inputLimitIssue } from '../../domain/limits.ts';
 import { personName, reasonSuffix } from '../../domain/people.ts';
 import { hasEnded } from '../../domain/states.ts';
 import type { Account } from './account.ts';
@@ -14,6 +15,12 @@ import {
 } from './messages.ts';
 
 const refuse = (message: string) => ApplicationFailure.nonRetryable(message, 'Declined');
+
+/** For validators, which do not run during a replay. */
+function mustBeWithinLimits(args: ControlArgs): void {
+  const issue = inputLimitIssue(args);
+  if (issue !== undefined) throw refuse(`Cannot take this ${issue.path}: expected ${issue.expected}`);
+}
 
 /** Who has answered a question already, for one who comes late. */
 function answered({ decisions }: Account, question: string): string {
@@ -39,6 +46,7 @@ export function installControls(account: Account, abort: () => void): void {
   };
   const mustBeControl = (args: ControlArgs) => {
     if (!controlArgs.safeParse(args).success) throw refuse('Cannot take this: expected {actor, reason}');
+    mustBeWithinLimits(args);
     mustBeOpen();
     if (account.phase === 'undoing') throw refuse('Cannot change an operation while it undoes what it did');
   };
@@ -102,6 +110,7 @@ export function installControls(account: Account, abort: () => void): void {
       validator: (args) => {
         if (!decideArgs.safeParse(args).success)
           throw refuse('Cannot decide: expected {question, choice, reason, actor}');
+        mustBeWithinLimits(args);
         mustBeOpen();
         const { question } = account;
         if (question === undefined || question.id !== args.question) {

@@ -5,10 +5,12 @@ import {
   TemporalFailure,
   isCancellation,
   log,
+  patched,
   workflowInfo,
 } from '@temporalio/workflow';
 import type { z } from 'zod';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
+import { inputLimitIssue } from '../../domain/limits.ts';
 import { currentInput, inputNotes } from '../../domain/operations/deprecated-inputs.ts';
 import {
   isSchedule,
@@ -106,6 +108,7 @@ function parseInput<S extends InputSchema>({ input: schema, startedBy }: Operati
   // The worker writes these to its log. The SDK drops them during a replay.
   for (const note of inputNotes(workflowType, raw)) log.warn(`deprecated: ${note}`);
   try {
+    refuseOversized(raw, what);
     const input = parse(schema, currentInput(workflowType, raw), what);
     refuseOthers(input, startedBy, what);
     refuseInvented(input, what);
@@ -114,6 +117,17 @@ function parseInput<S extends InputSchema>({ input: schema, startedBy }: Operati
     if (!(error instanceof InvalidInput)) throw error;
     throw ApplicationFailure.nonRetryable(error.message, 'InvalidInput', { issues: error.issues });
   }
+}
+
+/** Patch id. Older runs took input of any size. */
+const INPUT_LIMITS = 'input-limits';
+
+/** Only where input enters: a child or a continued run has its input from a run that was accepted. */
+function refuseOversized(raw: unknown, what: string): void {
+  const { parent, continuedFromExecutionRunId } = workflowInfo();
+  if (parent !== undefined || continuedFromExecutionRunId !== undefined) return;
+  const issue = inputLimitIssue(raw);
+  if (issue !== undefined && patched(INPUT_LIMITS)) throw new InvalidInput(what, [issue]);
 }
 
 /** What an earlier run has left says what is to be undone: nobody else may. */
