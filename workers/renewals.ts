@@ -8,6 +8,7 @@ import type { Clients } from '../activities/cloud/clients.ts';
 import { mustReadManifest } from '../activities/cloud/manifests.ts';
 import { putObject, readObject } from '../activities/cloud/objects.ts';
 import { isAlreadyThere } from '../activities/cloud/cloud-errors.ts';
+import { giveGateSecrets } from '../activities/pki/gate-secrets.ts';
 import { existingRequests, signAll } from '../activities/pki/machine-document.ts';
 import { mustBeMachine } from '../activities/pki/machine.ts';
 import { placedServices, profilesOfServices, secretsOn } from '../activities/pki/placed-services.ts';
@@ -129,5 +130,7 @@ async function renew(
     { ifMatch: object.etag },
     { signal, tags: object.tags, metadata: FORMAT_METADATA },
   );
-  await giveSecrets(clients, plan, secretsOn(manifest, plan, services), signal);
+  await giveSecrets(clients, plan, secretsOn(manifest, plan, services), signal).finally(() =>
+    giveGateSecrets(clients, manifest.zone, plan, signal),
+  );
 }

@@ -11,11 +11,13 @@ import { fenceReader, LONGEST_REQUEST_MS, permitsOf } from '../activities/cloud/
 import { limitCoordination } from '../activities/services/coordination.ts';
 import { keepHostGroups } from '../activities/services/host-groups.ts';
 import { createZoneActivities } from '../activities/zone.ts';
+import { openMachineStore } from '../agents/host/store.ts';
 import { isMonitored, LOCAL_METRICS } from '../domain/machines/monitoring.ts';
 import { WORK_SOURCE } from '../domain/machines/zone-worker.ts';
 import { MACHINE_CONFIG_PATH, parseMachineConfig, settingsIn } from '../domain/machine-config.ts';
 import { authorityProfile, type AuthorityId } from '../domain/pki/authorities.ts';
 import { reasonOf } from '../domain/reasons/failure.ts';
+import { GateSecrets } from './gate-secrets.ts';
 import type { AnyActivities } from './host.ts';
 import { keepLimited } from './keep-limited.ts';
 import { say, withStep } from './log.ts';
@@ -48,6 +50,7 @@ const scratch = {
   etcd: '/usr/local/bin/etcd',
   etcdutl: '/usr/local/bin/etcdutl',
 };
+const gateSecrets = new GateSecrets(() => openMachineStore(config));
 const access = {
   kubernetes: { server: cluster.apiEndpoint, caFile: caFile('kubernetes'), ...pair('operator') },
   etcd: { endpoints: cluster.etcd.endpoints, caFile: caFile('etcd'), ...pair('etcd-client') },
@@ -57,6 +60,7 @@ const access = {
     ...pair('discovery-operator'),
   },
   backups: { s3, scratch },
+  gateSecret: (name: string) => gateSecrets.read(name),
 };
 const settings = {
   consistencyWindowMs: 0,

@@ -37,7 +37,7 @@ export const serviceLooks = (access: ServicesAccess) => ({
       });
     },
   ),
-  ...serviceGateLooks,
+  ...serviceGateLooks(access),
   ...serviceInstanceLooks(access),
   ...serviceRoutingLooks(access),
 });

@@ -1,4 +1,5 @@
 import { etcdOf } from '../cloud/etcd.ts';
+import type { GateAccess } from '../services/access.ts';
 import type { ZoneAccess } from '../zone-access.ts';
 import { clusterMadeLooks } from './cluster-made.ts';
 import { discoveryLooks } from './discovery.ts';
@@ -10,7 +11,12 @@ import { nodeLooks } from './nodes.ts';
 import { serviceLooks } from './services.ts';
 
 /** Looks that dial machines of a zone, and so run on its own worker. */
-export function createZoneLooks({ kubernetes, etcd, discovery }: Omit<ZoneAccess, 'backups'>) {
+export function createZoneLooks({
+  kubernetes,
+  etcd,
+  discovery,
+  gateSecret,
+}: Omit<ZoneAccess, 'backups'> & GateAccess) {
   const gates = {
     ...discoveryLooks(discovery),
     ...etcdMemberLooks(etcdOf({ kubernetes: etcd, discovery })),
@@ -22,6 +28,6 @@ export function createZoneLooks({ kubernetes, etcd, discovery }: Omit<ZoneAccess
     ...healthLooks(kubernetes, gates),
     ...objectLooks(kubernetes),
     ...nodeLooks(kubernetes),
-    ...serviceLooks({ kubernetes, discovery }),
+    ...serviceLooks({ kubernetes, discovery, gateSecret }),
   };
 }

@@ -11,6 +11,16 @@ const toBeSigned = forge.pki as unknown as {
 /** RSA, since that is what node-forge signs. */
 const KEY_BITS = 2048;
 
+/** A new private key, as PEM. */
+export async function generateKey(): Promise<string> {
+  const { privateKey } = await promisify(generateKeyPair)('rsa', {
+    modulusLength: KEY_BITS,
+    publicKeyEncoding: { type: 'spki', format: 'pem' },
+    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
+  });
+  return privateKey;
+}
+
 /** The key at `<path>.key`, made there first where there is none. It never leaves the machine. */
 export async function ensureKey(files: MachineFiles, path: string, owner: string): Promise<string> {
   const there = files.read(`${path}.key`);
@@ -21,11 +31,7 @@ export async function ensureKey(files: MachineFiles, path: string, owner: string
   if (files.read(`${path}.crt`) !== undefined) {
     throw new Error(`Cannot use "${path}": its certificate exists, its key does not`);
   }
-  const { privateKey } = await promisify(generateKeyPair)('rsa', {
-    modulusLength: KEY_BITS,
-    publicKeyEncoding: { type: 'spki', format: 'pem' },
-    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
-  });
+  const privateKey = await generateKey();
   files.write({ path: `${path}.key`, text: privateKey, mode: 0o600, owner });
   return privateKey;
 }

@@ -1,5 +1,6 @@
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { gateSecretNames } from '../../domain/services/gate-secrets.ts';
 import { secretsOf } from '../../domain/services/record.ts';
 import { nearestWord } from '../../domain/spelling.ts';
 import { signInSecret } from '../../domain/zone/sign-in.ts';
@@ -15,10 +16,12 @@ export async function usersOfSecrets(
   const uses = (await readGrounds(context, onUnreadable)).flatMap(({ zone, hasSignIn, recorded }) => [
     ...(hasSignIn ? [{ name: signInSecret(zone), user: `the router of ${zone}` }] : []),
     ...Object.entries(recorded).flatMap(([service, one]) =>
-      [...new Set(secretsOf(one).map(({ name }) => name))].map((name) => ({
-        name,
-        user: `${service} of ${zone}`,
-      })),
+      [...new Set([...secretsOf(one).map(({ name }) => name), ...gateSecretNames([one.spec])])].map(
+        (name) => ({
+          name,
+          user: `${service} of ${zone}`,
+        }),
+      ),
     ),
   ]);
   const byName = Map.groupBy(uses, ({ name }) => name);

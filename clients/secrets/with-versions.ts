@@ -1,4 +1,5 @@
 import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { gateSecretNames } from '../../domain/services/gate-secrets.ts';
 import { withVersions } from '../../domain/services/secret-versions.ts';
 import type { ServicesSpec } from '../../domain/services/spec.ts';
 import { knownSecrets } from './store.ts';
@@ -14,7 +15,11 @@ export async function withSecretVersions(
   services: ServicesSpec,
   where: string,
 ): Promise<ServicesSpec> {
-  const named = Object.values(services).flatMap(({ secrets = [] }) => secrets.map(({ name }) => name));
+  const specs = Object.values(services);
+  const named = [
+    ...specs.flatMap(({ secrets = [] }) => secrets.map(({ name }) => name)),
+    ...gateSecretNames(specs),
+  ];
   if (named.length === 0) return services;
   return withVersions(services, await knownSecrets(context, [...new Set(named)]), where);
 }

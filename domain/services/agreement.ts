@@ -2,6 +2,7 @@ import { mountOf } from './attributes.ts';
 import { CREDENTIALS_TARGET, EXTRA_NAME, sidesOf } from './credentials.ts';
 import { secretsDisagree } from './secrets-agreement.ts';
 import type { ServiceSpec } from './service.ts';
+import { gateAddressProblem } from './strategy.ts';
 import { taken } from './taken.ts';
 import { unitPort } from './unit.ts';
 import { valueProblems } from './values.ts';
@@ -34,6 +35,7 @@ const withinService = (spec: ServiceSpec): Disagreement[] => [
   ...encrypted(spec),
   ...credentials(spec),
   ...secretsDisagree(spec),
+  ...gateAddress(spec),
   ...(typeof spec.num_instances === 'number' &&
   typeof spec.min_available === 'number' &&
   spec.min_available > spec.num_instances
@@ -43,6 +45,11 @@ const withinService = (spec: ServiceSpec): Disagreement[] => [
     ? [{ path: ['health', 'path'], message: 'nothing: a check of type tcp has no path' }]
     : []),
 ];
+
+function gateAddress({ strategy }: ServiceSpec): Disagreement[] {
+  const message = gateAddressProblem(strategy?.gate);
+  return message === undefined ? [] : [{ path: ['strategy', 'gate', 'prometheus'], message }];
+}
 
 function repeated(
   { containers }: ServiceSpec,

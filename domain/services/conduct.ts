@@ -3,7 +3,7 @@ import { InvalidInput } from '../errors.ts';
 import { batchesOf } from './batches.ts';
 import { movesOf, sumOf, type Move, type Room } from './moves.ts';
 import type { Generation } from './record.ts';
-import { boundText, countOfSome } from './strategy.ts';
+import { boundText, countOfSome, gateAddressProblem } from './strategy.ts';
 import type { Gate, ServiceStrategy, SomeInstances } from './strategy.ts';
 
 /** What nobody asked for is absent. */
@@ -43,8 +43,9 @@ export interface ConductRequest {
   readonly old: readonly Generation[];
 }
 
-/** @throws {InvalidInput} when it would take too many batches or moves */
+/** @throws {InvalidInput} when it would take too many batches or moves, or its gate cannot work */
 export function conductOf({ service, strategy = {}, options, count, old }: ConductRequest): Conduct {
+  mustHaveUsableAddress(service, strategy.gate);
   const canary = old.length === 0 ? undefined : canaryOf(strategy, count);
   const room = roomOf(strategy, count);
   const isTight = old.length > 0 && (strategy.surge !== undefined || room.missing > 0);
@@ -75,6 +76,14 @@ export function mustBeMeasured(service: string, { gate }: ServiceStrategy = {}):
   throw new InvalidInput(`service "${service}"`, [{ path, value: undefined, expected }]);
 }
 
+/** Files are checked when they are read. This is for a recorded service, and for a workflow that is started directly. */
+function mustHaveUsableAddress(service: string, gate: Gate | undefined): void {
+  const expected = gateAddressProblem(gate);
+  if (expected === undefined) return;
+  const path = `${service}.strategy.gate.prometheus`;
+  throw new InvalidInput(`service "${service}"`, [{ path, value: gate?.prometheus, expected }]);
+}
+
 const canaryOf = ({ canary }: ServiceStrategy, count: number): Conduct['canary'] =>
   canary && {
     count: countOfSome(canary.instances, count),
@@ -90,6 +99,7 @@ export function conductText({ batches, moves = [], canary, gate, onFailure }: Co
     ...(room.length > 0 ? [`room       ${room.join(', ')}`] : []),
     ...(canary ? [`canary     ${canary.count} beside the old ones, ${pause}`] : []),
     ...(gate ? [`gate       ${gate.query} ${boundText(gate)}`] : []),
+    ...(gate?.auth ? [`           at ${gate.prometheus}, with secret ${gate.auth.secret}`] : []),
     ...(onFailure ? ['failure    is taken back without asking'] : []),
   ];
 }

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../errors.ts';
 import { nearestWord } from '../spelling.ts';
+import { gateSecretNames } from './gate-secrets.ts';
 import { secretName, secretVersion, type Secret } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
 import type { ServicesSpec } from './spec.ts';
@@ -83,6 +84,9 @@ export function withVersions(services: ServicesSpec, known: KnownSecrets, where:
       ? spec
       : { ...spec, secrets: secrets.map((one, at) => latest(one, `${service}.secrets[${at}]`)) },
   ]);
+  for (const [service, spec] of Object.entries(services))
+    for (const name of gateSecretNames([spec]).filter((each) => versionsOf(each, known) === undefined))
+      issues.push(issueOf({ name }, `${service}.strategy.gate.auth.secret`, known));
   if (issues.length > 0) throw new InvalidInput(where, issues);
   return Object.fromEntries(given) as ServicesSpec;
 }
@@ -90,7 +94,11 @@ export function withVersions(services: ServicesSpec, known: KnownSecrets, where:
 const versionsOf = (name: string, known: KnownSecrets) =>
   Object.hasOwn(known, name) ? known[name] : undefined;
 
-function issueOf({ name, version }: Secret, path: string, known: KnownSecrets): InputIssue {
+function issueOf(
+  { name, version }: Pick<Secret, 'name' | 'version'>,
+  path: string,
+  known: KnownSecrets,
+): InputIssue {
   const versions = versionsOf(name, known);
   if (versions !== undefined) {
     const expected = `a version that is kept: ${versions.join(', ')}; the latest without one`;

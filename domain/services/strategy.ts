@@ -1,6 +1,8 @@
 /** How the instances of a service are replaced, as `strategy` of `services.yml` has it. */
 import { z } from 'zod';
+import { hasUrlCredentials, redactUrls } from '../url-credentials.ts';
 import { text, wholeNumber } from '../zone/fields.ts';
+import { secretName } from './secrets.ts';
 
 /** Instances that a service can have. */
 export const MAX_INSTANCES = 500;
@@ -22,6 +24,17 @@ export const someOrNoInstances = countOrPercentage(0, /^([1-9]?\d|100)%$/);
 export const countOfSome = (some: SomeInstances, all: number, round = Math.ceil): number =>
   Math.min(all, typeof some === 'number' ? some : round((all * Number.parseInt(some, 10)) / 100));
 
+const gateAuth = z.strictObject({
+  secret: secretName.meta({
+    description: 'The secret that holds the password, or the bearer token if there is no username.',
+  }),
+  username: z
+    .string()
+    .regex(/^[^:\r\n]{1,256}$/, 'a user name without ":"')
+    .optional()
+    .meta({ description: 'For HTTP basic authentication.' }),
+});
+
 const gate = z
   .strictObject({
     query: z
@@ -33,15 +46,33 @@ const gate = z
     above: z.number().optional(),
     prometheus: z
       .url({ protocol: /^https?$/, error: 'the address of a Prometheus server, e.g. "http://10.0.0.9:9090"' })
+      // Records of 0.2.0 may hold a password here. They must still open, and it must not reach a plan or a history.
+      .overwrite(redactUrls)
       .optional()
       .meta({
         description: "A Prometheus server as the zone's border reaches it; the zone's own without it.",
       }),
+    auth: gateAuth.optional().meta({ description: 'Credentials for the server at "prometheus".' }),
   })
   .refine(({ below, above }) => (below === undefined) !== (above === undefined), {
     error: 'either "below" or "above"',
   });
 export type Gate = z.output<typeof gate>;
+
+/** What was expected of a gate's `prometheus`, if it holds credentials or is missing beside `auth`. */
+export function gateAddressProblem({ prometheus, auth }: Partial<Gate> = {}): string | undefined {
+  if (prometheus === undefined) return auth && 'the address of the server that "auth" is for';
+  return hasUrlCredentials(prometheus) || /^[^/]*\/\/[^/?#]*@/.test(prometheus)
+    ? 'a URL without credentials: store the password with "zonewright secret set NAME", and give the gate "auth: { username: USER, secret: NAME }"'
+    : undefined;
+}
+
+/** The query without its NaN values, for each type that it may have: no comparison with NaN is true. */
+export function withoutNaN(query: string): { readonly ofVector: string; readonly ofScalar: string } {
+  // A comment runs to the end of its line.
+  const ofVector = `(${query}${query.includes('#') ? '\n' : ''}) >= -Inf`;
+  return { ofVector, ofScalar: `vector${ofVector}` };
+}
 
 /** What a gate expects, as a person reads it. */
 export const boundText = ({ below, above }: Pick<Gate, 'below' | 'above'>): string =>

@@ -13,6 +13,7 @@ import { mustReadManifest } from '../../activities/cloud/manifests.ts';
 import { readObject } from '../../activities/cloud/objects.ts';
 import { authorityEffect } from '../../activities/effects/authority.ts';
 import { machineCertificatesEffect } from '../../activities/effects/machine-certificates.ts';
+import { giveGateSecrets } from '../../activities/pki/gate-secrets.ts';
 import { secretsOn } from '../../activities/pki/placed-services.ts';
 import { giveSecrets } from '../../activities/pki/service-secrets.ts';
 import { ServiceSecrets } from '../../agents/credentials/secrets.ts';
@@ -29,6 +30,7 @@ import { givenByNode } from '../../domain/services/given.ts';
 import { secretKey, secretPlace, storedSecretSchema } from '../../domain/services/secret-versions.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
+import { GateSecrets } from '../../workers/gate-secrets.ts';
 import { signRenewals } from '../../workers/renewals.ts';
 import { machineConfig, makeRoot, profileIds } from '../agents/machine-fixture.ts';
 import { freshPerson } from '../cli/cli.ts';
@@ -103,23 +105,29 @@ suite('secrets of services', () => {
     };
   }
 
-  /** A zone with one worker, which has its certificates. */
-  async function makeZone(): Promise<void> {
+  /** A zone with one machine, which has its certificates. */
+  async function makeZone(number: number, role: 'worker' | 'border'): Promise<typeof worker> {
+    const zone = `zone0${number}`;
     const authorities = effectRunner('authority', authorityEffect(cloud.clients, { bucket }));
-    const about = { bucket, prefix: `zones/${ZONE}/pki`, zone: `${ZONE}.prod.example.com` };
+    const about = { bucket, prefix: `zones/${zone}/pki`, zone: `${zone}.prod.example.com` };
     const made = AUTHORITY_IDS.map((profile) =>
       authorities.create({ owner: someOwner(`pki/${profile}`), plan: { ...about, profile } }),
     );
     await Promise.all(made);
-    worker = (await knownMachines(cloud, bucket, 6, 'worker', 1))[0] ?? assert.fail();
-    const { roleId, instanceId } = worker.plan;
-    const files = makeRoot(machineConfig('worker'));
+    const machine = (await knownMachines(cloud, bucket, number, role, 1))[0] ?? assert.fail();
+    const { roleId, instanceId } = machine.plan;
+    const files = makeRoot(machineConfig(role));
     const key = await ensureKey(files.files, '/etc/any', 'root');
     files.remove();
-    for (const id of profileIds('worker'))
+    for (const id of profileIds(role))
       await put(machineKeys(`${roleId}:${instanceId}`).request(id), signingRequest(key, id));
     const effect = machineCertificatesEffect(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
-    await noteCertificates(cloud, worker, await effectRunner('machine-certificates', effect).create(worker));
+    await noteCertificates(
+      cloud,
+      machine,
+      await effectRunner('machine-certificates', effect).create(machine),
+    );
+    return machine;
   }
 
   /** Services as the zone's record has them: `web` runs on the worker, `db` elsewhere. */
@@ -155,7 +163,7 @@ suite('secrets of services', () => {
     const early = await run('secret', 'set', 'db-password', '--file', file('value', VALUE));
     assert.equal(early.code, 3, early.stderr);
     assert.match(early.stderr, /the account has no key "alias\/zonewright" yet/);
-    await makeZone();
+    worker = await makeZone(6, 'worker');
     await record([]);
     const said = await pipe(`${VALUE}\n`, 'secret', 'set', 'db-password', '--json');
     const { version } = JSON.parse(said) as { version: string };
@@ -274,6 +282,58 @@ suite('secrets of services', () => {
     assert.match(kept.stderr, /Cannot remove secret "zone07-sign-in": the router of zone07 needs it/);
     await put(name.key, JSON.stringify({ ...manifest, state: 'destroyed' }));
     assert.equal((await run('secret', 'rm', 'zone07-sign-in', '--yes')).code, 0);
+  });
+
+  const gate = { query: 'errors', below: 1, prometheus: 'https://metrics.example.com' };
+
+  test('a plan refuses a gate with a password in its URL, or with a secret that does not exist', async (t) => {
+    const { run, file } = person(t);
+    const plan = (more: object) => {
+      const api = {
+        containers: [{ name: 'app', image: 'app:1', port: 80 }],
+        strategy: { gate: { ...gate, ...more } },
+      };
+      return run('service', 'plan', file('s.yml', JSON.stringify({ api })), '--zone', ZONE);
+    };
+    for (const password of ['hunter2', 'hunter2/x', 'hunter2@x', 'hunter2 x', '$HUNTER2']) {
+      const { code, stdout, stderr } = await plan({
+        prometheus: `https://reader:${password}@metrics.example.com`,
+      });
+      assert.equal(code, 2, password);
+      assert.match(stderr, /api\.strategy\.gate\.prometheus: /);
+      assert.doesNotMatch(stdout + stderr, /hunter2/);
+    }
+    const { stderr } = await plan({ auth: { secret: 'db-pasword' } });
+    assert.match(stderr, /gate\.auth\.secret: "db-pasword" — .*did you mean "db-password"\?/);
+  });
+
+  test("a border gets the secrets of its zone's gates and no others, and a worker node gets none", async (t) => {
+    const { run, file } = person(t);
+    const border = await makeZone(8, 'border');
+    const strategy = { gate: { ...gate, auth: { secret: 'metrics' } } };
+    await recordServices(cloud, bucket, 'zone08', { web: 'i-0' }, { strategy, secrets: ['db-password'] }, {});
+    const secrets = new GateSecrets(async () => storeOf(border.plan));
+    for (const [now, value] of [
+      [0, 'before the rotation'],
+      [61_000, VALUE],
+    ] as const) {
+      await run('secret', 'set', 'metrics', '--file', file('value', value));
+      await sleep(1_000); // S3 knows whole seconds
+      assert.equal(await secrets.read('metrics', now), undefined);
+      assert.deepEqual(await signRenewals(roles.pki ?? assert.fail(), bucket, signal), {
+        signed: 1,
+        problems: [],
+      });
+      assert.equal(await secrets.read('metrics', now), value);
+      assert.equal(await secrets.read('db-password', now), undefined);
+    }
+    const onWorker = new GateSecrets(async () => storeOf(worker.plan));
+    await onWorker.read('metrics');
+    await giveGateSecrets(roles.pki ?? assert.fail(), 'zone08', worker.plan, signal);
+    assert.equal(await onWorker.read('metrics'), undefined);
+    assert.match((await run('secret', 'rm', 'metrics', '--yes')).stderr, /web of zone08 needs it/);
+    await recordServices(cloud, bucket, 'zone08', {});
+    assert.equal((await run('secret', 'rm', 'metrics', '--yes')).code, 0);
   });
 
   test('its value lies nowhere else: in no object of the store, whatever its version, and in no log of calls', async () => {

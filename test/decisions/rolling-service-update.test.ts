@@ -130,6 +130,28 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...str
     ...{ asks: { canary: 'continue' }, then: 'GateFailed', left: ['services/web/g2'] },
   },
   {
+    when: 'a border of 0.2.0 fails on NaN, and is asked without it',
+    answers: {
+      'service.gate': ({ query }) => {
+        if (query === 'errors') return fails('GateFailed', 'errors is NaN, expected below 1');
+        return query === 'vector(errors) >= -Inf' ? USUAL : fails('GateFailed', 'Prometheus cannot answer');
+      },
+    },
+    asks: { canary: 'continue' },
+    then: 'done',
+    ...taken,
+  },
+  {
+    when: 'its deadlines are further away than any date',
+    input: {
+      questionDeadlineMs: Number.MAX_SAFE_INTEGER,
+      options: { giveUpSeconds: Number.MAX_SAFE_INTEGER, progressSeconds: Number.MAX_SAFE_INTEGER },
+    },
+    asks: { canary: 'continue' },
+    then: 'done',
+    ...taken,
+  },
+  {
     ...{ when: 'aborted while Prometheus is asked', aborted: 'service.gate' },
     ...{ asks: { canary: 'continue' }, then: 'Aborted' },
   },

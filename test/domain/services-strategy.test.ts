@@ -7,6 +7,7 @@ import { instancesText, numbersOf } from '../../domain/services/instances.ts';
 import { movesOf } from '../../domain/services/moves.ts';
 import type { Generation } from '../../domain/services/record.ts';
 import { planRoll, rollOptionsSchema, rollText, type RollRequest } from '../../domain/services/roll.ts';
+import { serviceSchema } from '../../domain/services/service.ts';
 import { servicesSchema } from '../../domain/services/spec.ts';
 import { someWorkers } from './workers.ts';
 
@@ -54,6 +55,25 @@ test('a gate that nobody could answer is refused', () => {
   const own = { query: 'errors', below: 0.5 };
   assert.throws(() => unmonitored(own), /web\.strategy\.gate\.prometheus.*that sees all requests/);
   assert.ok(unmonitored({ ...own, prometheus: 'http://10.0.0.9:9090' }).gate);
+});
+
+test('a recorded gate with a password opens without it, and is not rolled', () => {
+  const gate = { query: 'errors', below: 1, prometheus: 'http://reader:hunter2@10.0.0.9:9090' };
+  const spec = serviceSchema.parse({ ...specOf(), strategy: { gate } });
+  assert.doesNotMatch(JSON.stringify(spec), /hunter2/);
+  assert.throws(
+    () => planRoll({ ...request(), spec }),
+    /gate\.prometheus: .* expected a URL without credentials/,
+  );
+});
+
+test('a gate with a secret needs a server, and a border that knows secrets of gates', () => {
+  const gate = { query: 'errors', below: 1, auth: { secret: 'token' } };
+  assert.throws(() => specOf({ gate }), /gate\.prometheus: \(missing\)/);
+  const wanted = request({ gate: { ...gate, prometheus: 'https://metrics.example.com' } });
+  assert.match(rollText(planRoll(wanted)), /at https:\/\/metrics\.example\.com, with secret token\n/);
+  const known = ['query', 'below', 'prometheus'].map((name) => `strategy.gate.${name}`);
+  assert.throws(() => planChange({ ...wanted, known }), /gate\.auth\.secret: .*zonewright migrate zone03/);
 });
 
 test('what is said when a roll is started counts before it', () => {

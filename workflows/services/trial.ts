@@ -1,6 +1,8 @@
+import { patched } from '@temporalio/workflow';
+import { reasonOf } from '../../domain/reasons/failure.ts';
 import { instancesText } from '../../domain/services/instances.ts';
 import type { RollPlan } from '../../domain/services/roll.ts';
-import { boundText } from '../../domain/services/strategy.ts';
+import { boundText, withoutNaN, type Gate } from '../../domain/services/strategy.ts';
 import { questionKey } from '../frame/approval.ts';
 import type { Operation } from '../frame/operation.ts';
 import { declined } from '../frame/questions.ts';
@@ -35,5 +37,27 @@ export async function passGate(operation: Operation, plan: RollPlan): Promise<vo
   const { gate } = plan;
   if (gate === undefined) return;
   const what = `${gate.query} to be ${boundText(gate)}`;
-  await operation.waitFor('service.gate', gate, waiting(plan, what));
+  const ask = (query: string) => operation.within('service.gate', { ...gate, query }, waiting(plan, what));
+  await operation.gate();
+  await operation.orDecide(what, () => askIgnoringNaN(gate, ask), 'MachineFailed');
+}
+
+/** Patch id. In older runs a NaN fails the gate. */
+const IGNORES_NAN = 'gate-ignores-nan';
+
+/** A border of 0.2.0 fails a gate on NaN. It is then given a query from which Prometheus itself drops NaN. */
+async function askIgnoringNaN(gate: Gate, ask: (query: string) => Promise<void>): Promise<void> {
+  try {
+    return await ask(gate.query);
+  } catch (error) {
+    const isNaN = reasonOf(error).includes(` is NaN, expected ${boundText(gate)}`);
+    if (!isNaN || !patched(IGNORES_NAN)) throw error;
+  }
+  const { ofVector, ofScalar } = withoutNaN(gate.query);
+  try {
+    return await ask(ofVector);
+  } catch (error) {
+    if (!reasonOf(error).includes('Prometheus cannot answer')) throw error;
+  }
+  return ask(ofScalar);
 }

@@ -1,0 +1,20 @@
+import type { PlanOf } from '../../domain/resources/index.ts';
+import { GATE_SECRETS, gateSecretNames } from '../../domain/services/gate-secrets.ts';
+import { currentRecord } from '../../domain/services/ground.ts';
+import type { Clients } from '../cloud/clients.ts';
+import { readZoneServices } from '../cloud/zone-services.ts';
+import { giveSecrets } from './service-secrets.ts';
+
+/** Gives a border the secrets that the metric gates in its zone's record name. A machine cannot write that record. */
+export async function giveGateSecrets(
+  clients: Pick<Clients, 's3' | 'kms'>,
+  zone: string,
+  plan: PlanOf<'machine-certificates'>,
+  signal: AbortSignal,
+): Promise<void> {
+  if (plan.role !== 'border') return;
+  const { manifest, stored } = await readZoneServices(clients.s3, { bucket: plan.bucket, zone }, signal);
+  const specs = Object.values(currentRecord(manifest, stored?.record).services).map(({ spec }) => spec);
+  const secrets = gateSecretNames(specs).map((name) => ({ name, mode: '0400' }));
+  await giveSecrets(clients, plan, [{ id: GATE_SECRETS, secrets }], signal);
+}

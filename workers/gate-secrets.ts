@@ -1,0 +1,66 @@
+/**
+ * How a zone's worker gets the secrets of metric gates without passing them through Temporal. It puts a public key into
+ * its machine's folder of the zone store, and the signer (`renewals.ts`) answers with the values, encrypted for that key.
+ */
+import { generateKey, signingRequest } from '../agents/host/key-pairs.ts';
+import { openSealed } from '../agents/host/open-sealed.ts';
+import type { MachineStore } from '../agents/host/store.ts';
+import { MINUTE } from '../domain/durations.ts';
+import { sealedForMachineSchema } from '../domain/machine-config.ts';
+import { GATE_SECRETS } from '../domain/services/gate-secrets.ts';
+import { secretsRequest, secretValuesSchema, type SecretValues } from '../domain/services/secrets.ts';
+import { readStored } from '../domain/stored.ts';
+
+type Store = Pick<MachineStore, 'keys' | 'get' | 'put'>;
+
+const PURPOSE = secretsRequest(GATE_SECRETS);
+/** Longer than the signer's pause. It can miss a request that arrives in the same second as its last answer. */
+const ASK_AGAIN_MS = 30_000;
+/** After this long the values are fetched again, so that a rotated secret takes effect. */
+const CACHE_MS = MINUTE;
+
+interface Request {
+  /** Only in memory, and new for each request: an answer that opens with it cannot be an older one. */
+  readonly key: Promise<string>;
+  askedAt: number;
+  answeredAt?: number;
+}
+
+export class GateSecrets {
+  readonly #openStore: () => Promise<Store>;
+  #store: Store | undefined;
+  #request: Request | undefined;
+
+  constructor(openStore: () => Promise<Store>) {
+    this.#openStore = openStore;
+  }
+
+  /** The latest value of a secret; `undefined` until the signer has answered. */
+  async read(name: string, now = performance.now()): Promise<string | undefined> {
+    const store = (this.#store ??= await this.#openStore());
+    if (this.#request === undefined || now - (this.#request.answeredAt ?? now) > CACHE_MS)
+      this.#request = { key: generateKey(), askedAt: -Infinity };
+    const request = this.#request;
+    const key = await request.key;
+    const found = (await answerFor(store, key)).find((one) => one.name === name);
+    if (found !== undefined) {
+      request.answeredAt ??= now;
+    } else if (now - request.askedAt >= ASK_AGAIN_MS) {
+      await store.put(store.keys.request(PURPOSE), signingRequest(key, PURPOSE));
+      request.askedAt = now;
+    }
+    return found?.value;
+  }
+}
+
+async function answerFor(store: Store, key: string): Promise<SecretValues> {
+  const answer = await store.get(store.keys.secrets(GATE_SECRETS));
+  if (answer === undefined) return [];
+  const sealed = readStored(sealedForMachineSchema, answer, 'the sealed secrets of metric gates');
+  try {
+    return secretValuesSchema.parse(JSON.parse(openSealed(sealed, PURPOSE, key)));
+  } catch {
+    // It answers an earlier request.
+    return [];
+  }
+}
