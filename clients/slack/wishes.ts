@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { personName } from '../../domain/people.ts';
 import type { Session } from '../../connections/session.ts';
+import { ambiguousDuration } from '../duration.ts';
 import { controlOperation } from '../operations/controls.ts';
 import { explainOperation } from '../operations/explain.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -37,6 +38,7 @@ export const requestId = (...parts: readonly string[]): string =>
   `slack-${createHash('sha256').update(parts.join('\n')).digest('hex').slice(0, 32)}`;
 
 const LONGEST_COMMAND = 1_500;
+const DURATION_OPTIONS = new Set(['soak', 'question-deadline']);
 
 export class Wishes {
   readonly #session: Session;
@@ -101,7 +103,11 @@ export class Wishes {
 
   async #plan(text: string, asking: Asking): Promise<Message> {
     const { request } = await this.#prepare(text, asking);
-    return this.#planMessage(request, text, asking);
+    const notes = [...wordsOf(text).options]
+      .filter(([name]) => DURATION_OPTIONS.has(name))
+      .flatMap(([, value]) => ambiguousDuration(value) ?? []);
+    const note = notes.length === 0 ? undefined : `:warning: ${escaped(notes.join('; '))}`;
+    return this.#planMessage(request, text, asking, note);
   }
 
   #planMessage(request: Startable, text: string, asking: Asking, note?: string): Message {

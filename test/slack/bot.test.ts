@@ -255,6 +255,11 @@ test('a start: the plan first, then one operation, however often the click arriv
   assert.match(text(message), /started by <@U0ALICE>/);
 });
 
+test('a plan points out that 1M is a minute', async () => {
+  const planned = await lab.answerTo(() => lab.slack.command('toy make zone23 --question-deadline 1M'));
+  assert.match(text(planned), /1M.* is read as minutes, not months/);
+});
+
 test('a command that is delivered twice is answered once', async () => {
   const { length } = lab.slack.responses;
   const trigger = 'trigger-of-one-command';
