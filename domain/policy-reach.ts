@@ -1,7 +1,7 @@
 /** What an action may touch: whatever the first rule that knows it names. One that no rule knows is a fault of this table. */
 import { boundaryArn } from './account-names.ts';
 import { partitionOf } from './partitions.ts';
-import type { PolicyHost } from './policy-hosts.ts';
+import { NEEDS_OUR_TAG, type PolicyHost } from './policy-hosts.ts';
 import { FOLDERS, READS } from './policy-needs.ts';
 import { BALANCER_PREFIX } from './resources/load-balancer.ts';
 import { SEALING_KEY } from './store-keys.ts';
@@ -73,7 +73,7 @@ const RULES: readonly Rule[] = [
   [/^ec2:Describe/, ANYWHERE],
   [
     // What somebody else made is neither stopped nor removed, nor tagged as ours.
-    /^ec2:(Terminate|Stop|Start|Reboot|Release|Deregister|CreateTags|Delete(?!Route$))/,
+    NEEDS_OUR_TAG,
     (place) => ({
       ...MACHINERY(place),
       Condition: { Null: { 'aws:ResourceTag/zonewright:operation': 'false' } },

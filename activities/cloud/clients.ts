@@ -6,6 +6,7 @@ import { Route53Client } from '@aws-sdk/client-route-53';
 import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient, type STSClientConfig } from '@aws-sdk/client-sts';
 import { asking, type Client } from './asking.ts';
+import { reportingGone } from './gone-resources.ts';
 import { measured, type RequestListener } from './measuring.ts';
 import { paced } from './pace.ts';
 import { recorded } from './recording.ts';
@@ -49,7 +50,7 @@ export function connect({ requestTimeoutMs, listeners = [], ...options }: Connec
     },
   };
   return {
-    ec2: paced(ours(new EC2Client(config)), (request) => request),
+    ec2: paced(ours(reportingGone(new EC2Client(config))), (request) => request),
     elb: paced(ours(new ElasticLoadBalancingV2Client(config))),
     iam: paced(ours(new IAMClient(config))),
     kms: paced(ours(new KMSClient(config))),

@@ -6,6 +6,7 @@ import {
 import { ZonewrightError } from '../../domain/errors.ts';
 import { everything } from '../../domain/pages.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import { orAbsent } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { given, tagAtCreation } from '../cloud/tags.ts';
 import { byTags } from '../frame/by-tags.ts';
@@ -48,7 +49,7 @@ export const s3EndpointEffect = ({
   /** EC2 answers with what it refused instead of refusing the request. */
   async remove(ref, _plan, { signal }) {
     const command = new DeleteVpcEndpointsCommand({ VpcEndpointIds: [ref.id] });
-    const { Unsuccessful = [] } = await ec2.send(command, { abortSignal: signal });
+    const { Unsuccessful = [] } = (await orAbsent(ec2.send(command, { abortSignal: signal }))) ?? {};
     const refused = Unsuccessful.find(({ Error: why }) => !why?.Code?.endsWith('NotFound'))?.Error;
     if (refused !== undefined)
       throw new ZonewrightError(

@@ -1,14 +1,18 @@
 /** Tags of what a call names, as conditions of policies see them. */
 import { balancerTags } from './balancer-inventory.ts';
-import { kindOfId } from './kinds.ts';
+import { AwsError } from './call.ts';
+import { kindOfId, type Kind } from './kinds.ts';
 import type { Context, Need } from './need.ts';
 import type { World } from './world.ts';
 import { itemsOf, textOf } from './xml.ts';
 
-/** @throws {AwsError} where there is no such thing: EC2 says that, whatever the caller may do */
+/**
+ * EC2 authorises before it looks for the resource. One that does not exist has no tags, so a policy that requires a tag refuses it.
+ * https://github.com/aws/karpenter-provider-aws/issues/2100
+ */
 export async function resourceTags(
   { read, emulator }: Pick<World, 'read' | 'emulator'>,
-  { resource }: Need,
+  { action, resource }: Need,
 ): Promise<Context> {
   if (/^arn:aws:elasticloadbalancing:[^*]+$/.test(resource)) {
     const tags = Object.entries(await balancerTags(emulator, resource));
@@ -19,10 +23,9 @@ export async function resourceTags(
   if (kind === undefined) return {};
   const found = await read('DescribeTags', { 'Filter.1.Name': 'resource-id', 'Filter.1.Value.1': id });
   const tags = itemsOf(found, 'tagSet');
-  if (tags.length === 0) {
-    const parameter = kind.idField.charAt(0).toUpperCase() + kind.idField.slice(1);
-    await read(kind.describe, { [`${parameter}.1`]: id });
-  }
+  // The emulator keeps the tags of what was deleted. Calls that create something report a missing resource themselves.
+  const creates = /^ec2:(Run|Create(?!Tags))/.test(action);
+  if (tags.length > 0 && !creates && !(await exists(read, kind, id))) return {};
   return Object.fromEntries(
     tags.flatMap((tag) => {
       const [key, value] = [textOf(tag, 'key') ?? '', textOf(tag, 'value') ?? ''];
@@ -32,4 +35,15 @@ export async function resourceTags(
       ];
     }),
   );
+}
+
+async function exists(read: World['read'], { describe, idField }: Kind, id: string): Promise<boolean> {
+  const parameter = idField.charAt(0).toUpperCase() + idField.slice(1);
+  try {
+    await read(describe, { [`${parameter}.1`]: id });
+    return true;
+  } catch (error) {
+    if (error instanceof AwsError && error.code.endsWith('NotFound')) return false;
+    throw error;
+  }
 }

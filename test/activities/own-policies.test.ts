@@ -2,9 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import * as EC2 from '@aws-sdk/client-ec2';
 import { CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { AssumeRoleCommand, GetCallerIdentityCommand } from '@aws-sdk/client-sts';
 import { connect, type Clients } from '../../activities/cloud/clients.ts';
+import { isNotFound } from '../../activities/cloud/cloud-errors.ts';
 import { vpcEffect } from '../../activities/effects/vpc.ts';
 import type { EffectInput } from '../../activities/frame/effect-types.ts';
 import { createAwsEffects, createPkiEffects } from '../../activities/index.ts';
@@ -12,9 +14,10 @@ import { connectionOf } from '../../connections/roles.ts';
 import type { WorkerRole } from '../../domain/policy-hosts.ts';
 import { layersOf, resolveOutputs } from '../../domain/plan.ts';
 import { boundaryArn, workerRole } from '../../domain/account-names.ts';
+import { workerPolicy } from '../../domain/worker-policies.ts';
 import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
-import { ACCOUNT, ADMIN, REGION, instanceCredentials, refusal } from '../sandbox/aws-front.ts';
+import { ACCOUNT, ADMIN, REGION, instanceCredentials, refusal, until } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { deleteUntilGone, effectRunner, persist, SETTINGS, someOwner, type Runner } from './run-effect.ts';
 
@@ -68,6 +71,9 @@ test('a zone is made and unmade under the policies of its workers', async () => 
   }
   assert.ok(made.length > 40);
   for (const { runner, input } of made.toReversed()) await deleteUntilGone(runner.delete, input);
+  // A repeated removal knows each id from the manifest, and finds nothing.
+  for (const { runner, input } of made.toReversed())
+    await deleteUntilGone(runner.delete, { ...input, known: refs.get(input.owner.step) } as EffectInput);
   const kept = (await cloud.front.get('inventory')) as readonly { readonly kind: string }[];
   assert.deepEqual(
     // Both serve the next zone, too.
@@ -120,4 +126,59 @@ test('a worker whose instance profile has the role that the context names keeps 
   };
   assert.equal(await callerAs('aws'), `arn:aws:sts::${ACCOUNT}:assumed-role/zonewright-worker-aws/i-1`);
   assert.equal(await refusal(callerAs('pki')), 'AccessDenied');
+});
+
+const gone = (prefix: string): string => `${prefix}-0123456789abcdef0`;
+const InstanceIds = [gone('i')];
+const tagging = { Resources: [gone('ami')], Tags: [{ Key: 'team', Value: 'web' }] };
+
+/** A request for each action that the policy allows only on tagged resources. */
+const ON_MISSING_RESOURCES: Readonly<Record<string, object>> = {
+  CreateTags: tagging,
+  DeleteInternetGateway: { InternetGatewayId: gone('igw') },
+  DeleteNatGateway: { NatGatewayId: gone('nat') },
+  DeleteNetworkAcl: { NetworkAclId: gone('acl') },
+  DeleteNetworkInterface: { NetworkInterfaceId: gone('eni') },
+  DeleteRouteTable: { RouteTableId: gone('rtb') },
+  DeleteSecurityGroup: { GroupId: gone('sg') },
+  DeleteSnapshot: { SnapshotId: gone('snap') },
+  DeleteSubnet: { SubnetId: gone('subnet') },
+  DeleteTags: tagging,
+  DeleteVolume: { VolumeId: gone('vol') },
+  DeleteVpc: { VpcId: gone('vpc') },
+  DeleteVpcEndpoints: { VpcEndpointIds: [gone('vpce')] },
+  DeregisterImage: { ImageId: gone('ami') },
+  RebootInstances: { InstanceIds },
+  ReleaseAddress: { AllocationId: gone('eipalloc') },
+  StartInstances: { InstanceIds },
+  StopInstances: { InstanceIds },
+  TerminateInstances: { InstanceIds },
+};
+
+test('every tag-conditioned action on a missing resource ends in "not found"', async () => {
+  const { ec2 } = workers.aws ?? assert.fail();
+  const conditioned = workerPolicy('aws', place)
+    .Statement.filter(({ Condition = {} }) => JSON.stringify(Condition).includes('ResourceTag/'))
+    .flatMap(({ Action }) => Action.map((action) => action.replace('ec2:', '')));
+  assert.deepEqual(conditioned, Object.keys(ON_MISSING_RESOURCES));
+  for (const [action, input] of Object.entries(ON_MISSING_RESOURCES)) {
+    const Command = EC2[`${action}Command` as 'DeleteVpcCommand'];
+    await assert.rejects(ec2.send(new Command(input as never)), isNotFound, action);
+  }
+});
+
+test('an instance without our tags is refused while it runs, and is gone once it is terminated', async () => {
+  const { ec2 } = workers.aws ?? assert.fail();
+  const admin = cloud.front.ec2;
+  const { Vpc } = await admin.send(new EC2.CreateVpcCommand({ CidrBlock: '10.9.0.0/16' }));
+  const { Subnet } = await admin.send(
+    new EC2.CreateSubnetCommand({ VpcId: Vpc?.VpcId, CidrBlock: '10.9.0.0/24' }),
+  );
+  const launch = { ImageId: cloud.front.sourceImageId, SubnetId: Subnet?.SubnetId, MinCount: 1, MaxCount: 1 };
+  const { Instances } = await admin.send(new EC2.RunInstancesCommand(launch));
+  const terminate = () =>
+    new EC2.TerminateInstancesCommand({ InstanceIds: [Instances?.[0]?.InstanceId ?? ''] });
+  assert.equal(await refusal(ec2.send(terminate())), 'UnauthorizedOperation');
+  await admin.send(terminate());
+  await until(async () => (await refusal(ec2.send(terminate()))) === 'InvalidInstanceID.NotFound', 20_000);
 });

@@ -86,11 +86,11 @@ test('tags at creation need their own permission', async () => {
   await ec2.send(new DeleteVpcCommand({ VpcId: Vpc!.VpcId! }));
 });
 
-test('what others made is not deleted; what is not there is said to be so', async () => {
+test('deleting is refused for what others made, and for what does not exist and so has no tags', async () => {
   const { Vpc } = await front.ec2.send(new CreateVpcCommand(vpc));
   const remove = (VpcId: string) => refusal(ec2.send(new DeleteVpcCommand({ VpcId })));
   assert.equal(await remove(Vpc!.VpcId!), 'UnauthorizedOperation');
-  assert.equal(await remove('vpc-0123456789abcdef0'), 'InvalidVpcID.NotFound');
+  assert.equal(await remove('vpc-0123456789abcdef0'), 'UnauthorizedOperation');
 });
 
 test('roles are made below the path and within the boundary only, and only such are given to machines', async () => {
