@@ -34,9 +34,11 @@ export async function withAws<T>(
   body: (aws: AwsClients) => Promise<T>,
   role?: WorkerRole,
 ): Promise<T> {
+  const connection = connectionOf(context, role);
   const config = {
-    ...connectionOf(context, role),
+    ...connection,
     requestHandler: {
+      ...connection.requestHandler,
       connectionTimeout: CONNECT_MS,
       requestTimeout: REQUEST_MS,
       throwOnRequestTimeout: true,

@@ -8,8 +8,9 @@ import {
 import { isSessionOf } from '../domain/account-names.ts';
 import type { ContextFile } from '../domain/context.ts';
 import type { WorkerRole } from '../domain/policy-hosts.ts';
+import { awsProxySettings, type AwsProxySettings } from './proxy.ts';
 
-interface Connection {
+interface Connection extends AwsProxySettings {
   readonly region: string;
   readonly endpoint?: string;
   readonly profile?: string;
@@ -20,11 +21,12 @@ interface Connection {
 export function connectionOf({ aws }: Pick<ContextFile, 'aws'>, role?: WorkerRole): Connection {
   const { roles, permissionsBoundary: _, ...own } = aws;
   const RoleArn = role && roles?.[role];
-  return RoleArn === undefined ? own : { ...own, credentials: () => openSession(own, RoleArn) };
+  const connection = { ...own, ...awsProxySettings() };
+  return RoleArn === undefined ? connection : { ...connection, credentials: () => openSession(own, RoleArn) };
 }
 
 async function openSession(own: Connection, RoleArn: string) {
-  const sts = new STSClient(own);
+  const sts = new STSClient({ ...own, ...awsProxySettings() });
   try {
     // An instance profile may supply this very role, and AWS refuses a role that assumes itself.
     const { Arn: caller = '' } = await sts.send(new GetCallerIdentityCommand({}));

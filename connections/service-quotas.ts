@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { serviceSuffix } from '../domain/partitions.ts';
 import type { AwsClients } from './aws.ts';
 import type { ZonewrightContext } from './contexts.ts';
+import { outboundFetch } from './proxy.ts';
 
 export interface QuotaName {
   readonly ServiceCode: string;
@@ -55,7 +56,7 @@ async function ask(
   };
   const { headers } = await signer.sign(request);
   const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const said = await fetch(url, { method: 'POST', headers, body: request.body, signal });
+  const said = await outboundFetch(url, { method: 'POST', headers, body: request.body, signal });
   // The body of a server error need not be JSON.
   if (said.status >= 500)
     throw Object.assign(new Error(`Service Quotas answered with HTTP ${said.status}`), {

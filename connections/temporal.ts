@@ -31,6 +31,8 @@ export async function connectTemporal(context: ZonewrightContext): Promise<Clien
       ...connectionOptions(context),
       connectTimeout: FIRST_ANSWER_MS,
       interceptors: CALLS,
+      // Direct, as for workers. grpc-js would send even loopback connections to `https_proxy`.
+      channelArgs: { 'grpc.enable_http_proxy': 0 },
     });
     const workflow = isTraced() ? [(await import('./tracing.ts')).startInSpan] : [];
     return new Client({ connection, namespace, interceptors: { workflow } });

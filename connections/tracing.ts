@@ -10,10 +10,14 @@ import {
   type Span,
   type SpanOptions,
 } from '@opentelemetry/api';
+import type { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-proto';
 import type { WorkflowClientInterceptor } from '@temporalio/client';
 import { defaultPayloadConverter, type Headers } from '@temporalio/common';
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { hasProxy, proxyFor } from '../domain/proxy.ts';
 import { TRACE_HEADER } from '../domain/tracing.ts';
+import { OutboundAgent } from './proxy.ts';
 
 /** Random ids; but the span of a workflow's run has one that others know before it is sent. */
 const ids = {
@@ -35,13 +39,40 @@ const ids = {
 export async function startTracing(service: string): Promise<() => Promise<void>> {
   // Only here: it takes as long to load as the rest of a command, and most people never trace.
   const { NodeSDK } = await import('@opentelemetry/sdk-node');
+  const traceExporter = hasProxy(process.env) ? await exporterBehindProxy(process.env) : undefined;
   const sdk = new NodeSDK({
+    ...(traceExporter && { traceExporter }),
     serviceName: process.env['OTEL_SERVICE_NAME'] ?? service,
     // Metrics and logs are Prometheus' and journald's.
     ...{ idGenerator: ids, metricReaders: [], logRecordProcessors: [] },
   });
   sdk.start();
   return () => sdk.shutdown().catch(() => undefined);
+}
+
+/** The SDK's own exporters would send loopback traffic to the proxy, and some ignore it. `undefined` leaves the choice to the SDK. */
+async function exporterBehindProxy(env: NodeJS.ProcessEnv): Promise<OTLPTraceExporter | undefined> {
+  const otlp = (name: string): string | undefined =>
+    env[`OTEL_EXPORTER_OTLP_TRACES_${name}`] || env[`OTEL_EXPORTER_OTLP_${name}`];
+  if (otlp('PROTOCOL') === 'grpc') {
+    // This exporter takes no proxy option, but grpc-js gives these two variables priority over the usual ones.
+    const endpoint = otlp('ENDPOINT') || 'http://localhost:4317';
+    const url = new URL(endpoint.includes('://') ? endpoint : `https://${endpoint}`);
+    const proxy = proxyFor(url, env);
+    if (proxy === undefined) env['no_grpc_proxy'] ??= url.hostname;
+    else env['grpc_proxy'] ??= proxy;
+    return undefined;
+  }
+  if ((env['OTEL_TRACES_EXPORTER'] || 'otlp') !== 'otlp') return undefined;
+  const { OTLPTraceExporter } = await (otlp('PROTOCOL') === 'http/json'
+    ? import('@opentelemetry/exporter-trace-otlp-http')
+    : import('@opentelemetry/exporter-trace-otlp-proto'));
+  // With an agent of ours, the exporter no longer reads these variables.
+  const [ca, cert, key] = ['CERTIFICATE', 'CLIENT_CERTIFICATE', 'CLIENT_KEY'].map((name) => {
+    const path = otlp(name);
+    return path ? readFileSync(path) : undefined;
+  });
+  return new OTLPTraceExporter({ httpAgentOptions: () => new OutboundAgent({ ca, cert, key }) });
 }
 
 interface Place extends SpanOptions {

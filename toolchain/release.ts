@@ -4,6 +4,7 @@ import { chmodSync, createWriteStream, mkdirSync, renameSync, rmSync } from 'nod
 import { basename, dirname, join } from 'node:path';
 import { Readable, Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { proxyFor } from '../domain/proxy.ts';
 import type { Platform } from './platform.ts';
 import { type BuildContext, ChecksumError, type Package } from './tool.ts';
 
@@ -104,10 +105,25 @@ interface Answer {
   text(): Promise<string>;
 }
 
+function dispatcherOf({ Agent, Pool, ProxyAgent }: typeof import('undici')): import('undici').Dispatcher {
+  const { HTTPS_PROXY, http_proxy, HTTP_PROXY } = process.env;
+  // Unlike other clients, downloads of tools have always used `http_proxy` for HTTPS as well if there is no `https_proxy`.
+  const env = { ...process.env, HTTPS_PROXY: HTTPS_PROXY || http_proxy || HTTP_PROXY };
+  const connectTimeout = CONNECT_TIMEOUT_MS;
+  return new Agent({
+    factory(origin) {
+      const uri = proxyFor(origin, env);
+      return uri === undefined
+        ? new Pool(origin, { connectTimeout })
+        : new ProxyAgent({ uri, connectTimeout });
+    },
+  });
+}
+
 async function get<T>(url: string, context: BuildContext, read: (answer: Answer) => Promise<T>): Promise<T> {
   // undici brings proxy support, but does not load on Node 20, where the launcher uses this code to get a newer Node.
   const undici = Number.parseInt(process.versions.node) >= 22 ? await import('undici') : undefined;
-  const dispatcher = undici && new undici.EnvHttpProxyAgent({ connect: { timeout: CONNECT_TIMEOUT_MS } });
+  const dispatcher = undici && dispatcherOf(undici);
   const signal = context.signal ?? null;
   try {
     const response = await (undici && dispatcher

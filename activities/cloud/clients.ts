@@ -5,6 +5,7 @@ import { KMSClient } from '@aws-sdk/client-kms';
 import { Route53Client } from '@aws-sdk/client-route-53';
 import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient, type STSClientConfig } from '@aws-sdk/client-sts';
+import type { Agent } from 'node:http';
 import { asking, type Client } from './asking.ts';
 import { reportingGone } from './gone-resources.ts';
 import { measured, type RequestListener } from './measuring.ts';
@@ -27,6 +28,8 @@ export interface ConnectionOptions {
   /** Base URL instead of AWS's own endpoints. */
   readonly endpoint?: string;
   readonly credentials?: NonNullable<STSClientConfig['credentials']>;
+  /** Agents that lead through an HTTP proxy, if one is set. */
+  readonly requestHandler?: { readonly httpAgent: Agent; readonly httpsAgent: Agent };
   /** A request that takes longer has an unknown outcome, milliseconds. Below every activity's time-out. */
   readonly requestTimeoutMs: number;
   /** Who is told of each request. */
@@ -44,6 +47,7 @@ export function connect({ requestTimeoutMs, listeners = [], ...options }: Connec
     ...options,
     maxAttempts: 1,
     requestHandler: {
+      ...options.requestHandler,
       requestTimeout: requestTimeoutMs,
       connectionTimeout: 5_000,
       throwOnRequestTimeout: true,

@@ -57,6 +57,7 @@ export function connectEtcd(
       privateKey: readFileSync(keyFile),
     },
     grpcOptions: {
+      'grpc.enable_http_proxy': 0,
       // Members' certificates bear this name beside their addresses; the client cannot check addresses.
       'grpc.ssl_target_name_override': 'localhost',
       // What services keep there is measured, many keys at once; a client takes 4 MiB without it.

@@ -1,7 +1,8 @@
 /** Clients at an OpenID provider: dynamic registration (RFC 7591), and the management of what was registered (RFC 7592). */
-import { Agent, fetch, type RequestInit } from 'undici';
+import { Agent, fetch, ProxyAgent, type RequestInit } from 'undici';
 import { z } from 'zod';
 import { ZonewrightError } from '../../domain/errors.ts';
+import { proxyFor } from '../../domain/proxy.ts';
 
 export interface OpenidProvider {
   readonly issuer: string;
@@ -67,7 +68,10 @@ async function ask(
   const { origin } = new URL(url);
   if ((silentUntil.get(origin) ?? 0) > Date.now())
     throw failed('CloudUnavailable', 'it did not answer a moment ago');
-  const dispatcher = new Agent(authority === undefined ? {} : { connect: { ca: authority } });
+  const tls = authority === undefined ? {} : { ca: authority };
+  const uri = proxyFor(url, process.env);
+  const dispatcher =
+    uri === undefined ? new Agent({ connect: tls }) : new ProxyAgent({ uri, requestTls: tls });
   try {
     const signal = AbortSignal.timeout(PATIENCE_MS);
     // A redirect would take the token elsewhere.

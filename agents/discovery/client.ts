@@ -55,6 +55,7 @@ function connect({ caFile, certFile, keyFile }: DiscoveryAccess, endpoint: strin
       privateKey: readFileSync(keyFile),
     },
     grpcOptions: {
+      'grpc.enable_http_proxy': 0,
       // Members' certificates bear this name beside their addresses; the client cannot check addresses.
       'grpc.ssl_target_name_override': 'localhost',
       // A member whose machine is gone says nothing: it is noticed by this. etcd takes offence at less than 5 s.

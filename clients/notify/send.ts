@@ -2,6 +2,7 @@
 import { execFile, type ExecFileException } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { promisify } from 'node:util';
+import { outboundFetch } from '../../connections/proxy.ts';
 import { escaped, escapedLine, inline, link, UNPARSED } from '../mrkdwn.ts';
 import { printableMessage } from '../../domain/printable.ts';
 import type { Notification } from './notification.ts';
@@ -47,7 +48,7 @@ async function post(
   body: string,
   headers: Readonly<Record<string, string>> = {},
 ): Promise<void> {
-  const response = await fetch(url, {
+  const response = await outboundFetch(url, {
     method: 'POST',
     headers: { 'content-type': 'application/json', ...headers },
     body,

@@ -4,6 +4,7 @@ import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { Readable, Transform } from 'node:stream';
+import { outboundFetch } from '../../connections/proxy.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { withBasicAuth } from '../basic-auth.ts';
 import type { FileHashes } from './hashes.ts';
@@ -48,7 +49,7 @@ async function download(url: string, to: string, where: string): Promise<string>
   const timer = setTimeout(() => late.abort(new Error('no answer')), ANSWER_TIMEOUT_MS);
   try {
     const { url: address, headers } = withBasicAuth(url);
-    const response = await fetch(address, { headers, signal: late.signal });
+    const response = await outboundFetch(address, { headers, signal: late.signal });
     clearTimeout(timer);
     if (!response.ok || !response.body) throw new Error(`status ${response.status}`);
     const hashing = new Transform({

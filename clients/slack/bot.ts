@@ -3,6 +3,7 @@ import { App, HTTPReceiver, LogLevel, SocketModeReceiver, webApi } from '@slack/
 import type { Receiver } from '@slack/bolt';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { uiLink } from '../../connections/contexts.ts';
+import { outboundFetch, proxyDispatcher } from '../../connections/proxy.ts';
 import type { Session } from '../../connections/session.ts';
 import { recordOf } from '../operations/history.ts';
 import type { Sources } from '../requests/sources.ts';
@@ -59,6 +60,7 @@ export class SlackBot {
     const { session, settings, log } = options;
     const { botToken: token, policy, apiUrl } = settings;
     const clientOptions = {
+      fetch: outboundFetch,
       ...(apiUrl === undefined ? {} : { slackApiUrl: apiUrl }),
       logger: slackLogger(log),
     };
@@ -88,6 +90,7 @@ export class SlackBot {
     const { botToken, apiUrl, policy, delivery } = settings;
     const slack = new webApi.WebClient(botToken, {
       ...(apiUrl === undefined ? {} : { slackApiUrl: apiUrl }),
+      fetch: outboundFetch,
       rejectRateLimitedCalls: true,
       retryConfig: { retries: 0 },
       logger: slackLogger(log),
@@ -140,7 +143,10 @@ export class SlackBot {
 
 function receiverOf(delivery: Delivery, log: BotOptions['log'], isWell: () => boolean): Receiver {
   const logger = slackLogger(log);
-  if (delivery.kind === 'socket') return new SocketModeReceiver({ appToken: delivery.appToken, logger });
+  if (delivery.kind === 'socket') {
+    const dispatcher = proxyDispatcher();
+    return new SocketModeReceiver({ appToken: delivery.appToken, logger, ...(dispatcher && { dispatcher }) });
+  }
   return new HTTPReceiver({
     signingSecret: delivery.signingSecret,
     endpoints: PATH,
