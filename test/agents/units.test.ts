@@ -129,7 +129,7 @@ test('a unit runs in the network of the pod that keeps its place, and knows what
 
 test('a generated name or path is refused, or reaches the unit without anything that systemd would interpret', async () => {
   const seed = Number(process.env['ZONEWRIGHT_SEED'] ?? 1) || 1;
-  const letter = fc.constantFrom(...'aaaabbbb00--%$"\'\\ \n');
+  const letter = fc.constantFrom(...Array.from('aaaabbbb00--%$"\'\\ \n'));
   const word = fc.string({ unit: letter, minLength: 1, maxLength: 3 });
   const samples = fc.sample(fc.tuple(word, word, fc.option(word, { freq: 2, nil: undefined })), {
     seed,

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { stringify } from 'yaml';
 import { readServices } from '../../clients/services/read-services.ts';
@@ -90,7 +91,15 @@ suite('generated values', () => {
       'é',
       'A',
     ),
-    textOf(...'$%\\\'"`#:{}&*! \t\n\r0é😀\u00a0\u001b', '%i', '${A}', '0022', '1e3', 'null', ': '),
+    textOf(
+      ...Array.from('$%\\\'"`#:{}&*! \t\n\r0é😀\u00a0\u001b'),
+      '%i',
+      '${A}',
+      '0022',
+      '1e3',
+      'null',
+      ': ',
+    ),
     fc.string({ unit: 'grapheme' }),
   );
   const values = fc.record({
@@ -148,11 +157,7 @@ suite('generated values', () => {
         const spec = serviceSchema.parse({ containers: [{ ...APP, ...given }] });
         const { escaped = false, ...unescaped } = shapeOf(spec);
         const { args, environment } = seenBy(spec, unescaped);
-        assert.equal(
-          escaped,
-          JSON.stringify([args, Object.entries(environment).toSorted()]) !==
-            JSON.stringify([given.args, Object.entries(given.environment).toSorted()]),
-        );
+        assert.equal(escaped, !isDeepStrictEqual([args, environment], [given.args, given.environment]));
       }),
       { seed, numRuns: 1_000 },
     );
