@@ -58,7 +58,7 @@ function read(
     ...documents.slice(most, most + 1).map(({ range }) => ({ at: range[0], expected: ONE_DOCUMENT })),
     ...tree.problems,
   ];
-  if (problems.length > 0) throw refuse(problems);
+  if (problems.length > 0) throw refuse([...problems, ...noBreakSpaceIn(text)]);
   return documents.map(({ contents }) => tree.value(contents, schema === undefined ? [] : [schema]));
 }
 
@@ -81,18 +81,39 @@ function decoded(bytes: Uint8Array, where: string): string {
 /** Lexemes that are part of another token, or of which there is at most one beside each token. */
 const UNCOUNTED = new Set<string | null>(['scalar', 'space', 'doc-mode']);
 
-/** Parses one lexeme at a time, so that it stops at a limit before it has used the memory for the rest. */
-function tokensOf(text: string, refuse: Refuse): CST.Token[] {
-  const parser = new Parser();
-  const tokens: CST.Token[] = [];
+/** Counts before anything is parsed, because lexemes take far less time and memory than the parser's tokens. */
+function lexemesOf(text: string, refuse: Refuse): string[] {
+  const lexemes: string[] = [];
   let count = 0;
+  let at = 0;
   for (const lexeme of new Lexer().lex(text)) {
-    const at = parser.offset;
     const type = CST.tokenType(lexeme);
     if (!UNCOUNTED.has(type) && ++count > LIMITS.tokens) throw refuse([{ at, expected: WITHIN.tokens }]);
     if (lexeme.length > LIMITS.textLength && type !== 'comment')
       throw refuse([{ at, expected: WITHIN.textLength }]);
-    for (const token of parser.next(lexeme)) tokens.push(token);
+    if (!MARKERS.has(lexeme)) at += lexeme.length;
+    lexemes.push(lexeme);
+  }
+  return lexemes;
+}
+
+/** Lexemes that stand for no character of the text. */
+const MARKERS = new Set([CST.SCALAR, CST.DOCUMENT, CST.FLOW_END]);
+
+/** A text with more stray tokens than this is not YAML, and the rest of it is not read. */
+const MOST_ERRORS = 100;
+
+/** Parses one lexeme at a time, so that it stops at a limit before it has used the memory for the rest. */
+function tokensOf(text: string, refuse: Refuse): CST.Token[] {
+  const parser = new Parser();
+  const tokens: CST.Token[] = [];
+  let errors = 0;
+  for (const lexeme of lexemesOf(text, refuse)) {
+    const at = parser.offset;
+    for (const token of parser.next(lexeme)) {
+      tokens.push(token);
+      if (token.type === 'error' && ++errors > MOST_ERRORS) return tokens;
+    }
     // The stack also holds the document and a scalar, and a list may have an unfinished entry. `Tree` checks both exactly.
     if (parser.stack.length > LIMITS.nesting + 2) throw refuse([{ at, expected: WITHIN.nesting }]);
     const open = parser.stack.at(-1);
@@ -119,6 +140,12 @@ const syntaxProblems = ({ errors, warnings }: Document.Parsed): Problem[] =>
     at: pos[0],
     expected: EXPECTED[code] ?? `YAML (${message})`,
   }));
+
+/** After a key or as indentation it is the likely cause of a problem that the parser reports some lines later. */
+function noBreakSpaceIn(text: string): Problem[] {
+  const at = text.search(/^ *(- )?([\w.-]+:|-)?\u00A0/m);
+  return at < 0 ? [] : [{ at, expected: 'an ordinary space' }];
+}
 
 /** Of a node with its aliases expanded. */
 interface Size {

@@ -1,5 +1,6 @@
 /** Widens a generated JSON Schema by the forms that the reader of files accepts beside the strict ones (domain/written-forms.ts). */
 import { z } from 'zod';
+import { schemasAt } from '../domain/known-keys.ts';
 import { canBeOff, emptySection, isZoneNumber, QUOTED_NUMBER, ZONE_NAME } from '../domain/written-forms.ts';
 
 type JsonSchema = z.core.JSONSchema.BaseSchema;
@@ -7,36 +8,33 @@ type JsonSchema = z.core.JSONSchema.BaseSchema;
 /** If a text field takes one of these, users may write such a value there without quotes. */
 const UNQUOTED = { number: ['1', '1.5', '0755', '123456789012'], boolean: ['true'] };
 
-/** For the `override` option of `z.toJSONSchema`. */
-export function addWrittenForms({
-  zodSchema,
-  jsonSchema,
-}: {
-  zodSchema: z.core.$ZodTypes;
-  jsonSchema: JsonSchema;
-}): void {
-  const { def } = zodSchema._zod;
-  if (def.type === 'object')
-    for (const [key, field] of Object.entries(def.shape)) {
-      const widened = widen(field, jsonSchema.properties?.[key], key);
-      if (widened && jsonSchema.properties) jsonSchema.properties[key] = widened;
-    }
-  if (def.type === 'record')
-    jsonSchema.additionalProperties =
-      widen(def.valueType, jsonSchema.additionalProperties) ?? jsonSchema.additionalProperties ?? true;
-  if (def.type === 'array' && !Array.isArray(jsonSchema.items))
-    jsonSchema.items = widen(def.element, jsonSchema.items) ?? jsonSchema.items ?? true;
+/** @param strict what `z.toJSONSchema` made of `schema` */
+export function withWrittenForms(schema: z.core.$ZodType, strict: JsonSchema): JsonSchema {
+  const { properties, additionalProperties, items, anyOf } = strict;
+  const inside = (
+    key: string | number,
+    inner: JsonSchema | boolean,
+    isField = false,
+  ): JsonSchema | boolean => {
+    const [field] = schemasAt([schema], key);
+    if (field === undefined || typeof inner === 'boolean') return inner;
+    const sections = isField ? sectionForms(field, String(key)) : [];
+    return widened(withWrittenForms(field, inner), [...scalarForms(field, inner), ...sections]);
+  };
+  const fields = Object.entries(properties ?? {}).map(
+    ([key, inner]) => [key, inside(key, inner, true)] as const,
+  );
+  return {
+    ...strict,
+    ...(properties && { properties: Object.fromEntries(fields) }),
+    ...(additionalProperties && { additionalProperties: inside('*', additionalProperties) }),
+    ...(items && !Array.isArray(items) && { items: inside(0, items) }),
+    ...(anyOf && { anyOf: anyOf.map((option) => withWrittenForms(schema, option)) }),
+  };
 }
 
-/** @returns undefined where there is no other form */
-function widen(
-  schema: z.core.$ZodType,
-  strict: JsonSchema | boolean | undefined,
-  key?: string,
-): JsonSchema | undefined {
-  if (typeof strict !== 'object') return undefined;
-  const forms = [...scalarForms(schema, strict), ...(key === undefined ? [] : sectionForms(schema, key))];
-  if (forms.length === 0) return undefined;
+function widened(strict: JsonSchema, forms: readonly JsonSchema[]): JsonSchema {
+  if (forms.length === 0) return strict;
   const { description, deprecated, default: byDefault, ...rules } = strict;
   return {
     ...(description === undefined ? {} : { description }),

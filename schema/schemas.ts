@@ -7,7 +7,7 @@ import { priceListSchema } from '../domain/prices.ts';
 import { recipeFileSchema } from '../domain/recipe.ts';
 import { servicesSchema } from '../domain/services/spec.ts';
 import { zoneFileSchema } from '../domain/zone/spec.ts';
-import { addWrittenForms } from './editor-forms.ts';
+import { withWrittenForms } from './editor-forms.ts';
 
 export const FILE_SCHEMAS = {
   zone: zoneFileSchema,
@@ -23,11 +23,8 @@ export const FILE_SCHEMAS = {
 export const jsonSchemas = (): Record<string, object> =>
   Object.fromEntries(
     Object.entries(FILE_SCHEMAS).map(([name, one]) => {
-      const { $schema, ...schema } = z.toJSONSchema(one, {
-        io: 'input',
-        unrepresentable: 'any',
-        override: addWrittenForms,
-      });
+      const strict = z.toJSONSchema(one, { io: 'input', unrepresentable: 'any' });
+      const { $schema, ...schema } = withWrittenForms(one, strict);
       return [name, { $schema, title: `zonewright ${name.replace('-', ' ')}`, ...schema }];
     }),
   );

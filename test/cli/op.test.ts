@@ -59,17 +59,17 @@ async function inState(run: ToyRun, state: string): Promise<Question['explanatio
 }
 
 test('op list shows what is open, by zone and state, and what has ended on demand', async () => {
-  const asking = await toys.start({ zone: 'zone03.toy', approval: true });
+  const asking = await toys.start({ zone: 'zone11', approval: true });
   await inState(asking, 'blocked');
-  const ended = await toys.start({ zone: 'zone04.toy' });
+  const ended = await toys.start({ zone: 'zone12' });
   await ended.handle.result();
-  const open = (await json<List>('list', '--zone', 'zone03.toy')).operations;
+  const open = (await json<List>('list', '--zone', 'zone11')).operations;
   assert.deepEqual(
     open.map(({ id, state, zone, actor }) => [id, state, zone, actor]),
-    [[asking.id, 'blocked', 'zone03.toy', 'alice']],
+    [[asking.id, 'blocked', 'zone11', 'alice']],
   );
-  assert.deepEqual((await json<List>('list', '--zone', 'zone04.toy')).operations, []);
-  const [all] = (await json<List>('list', '--zone', 'zone04.toy', '--all')).operations;
+  assert.deepEqual((await json<List>('list', '--zone', 'zone12')).operations, []);
+  const [all] = (await json<List>('list', '--zone', 'zone12', '--all')).operations;
   assert.equal(all?.state, 'done');
   assert.ok(all?.endedAt);
   Object.assign(process.env, toys.env);
@@ -77,7 +77,7 @@ test('op list shows what is open, by zone and state, and what has ended on deman
   assert.deepEqual(await valuesOf('choice', { operation: asking.id }), ['approve', 'reject']);
   const text = await op('list', '--state', 'blocked');
   assert.match(text.stdout, /^ID +TYPE +ZONE +STATE +ACTOR/);
-  assert.match(text.stdout, new RegExp(`^${asking.id} +ToyZone +zone03\\.toy +blocked +alice`, 'm'));
+  assert.match(text.stdout, new RegExp(`^${asking.id} +ToyZone +zone11 +blocked +alice`, 'm'));
   await op('reject', asking.id);
 });
 
@@ -156,12 +156,12 @@ test('each run of an operation is found by its own name', async () => {
   const workflowId = 'ToyZone-again';
   for (const actor of ['alice', 'bob']) {
     const run = await toys.start(
-      { actor, reason: `as ${actor} wants`, zone: 'zone05.toy' },
+      { actor, reason: `as ${actor} wants`, zone: 'zone13' },
       undefined,
       workflowId,
     );
     await run.handle.result();
-    const [last] = (await json<List>('list', '--zone', 'zone05.toy', '--actor', actor, '--all')).operations;
+    const [last] = (await json<List>('list', '--zone', 'zone13', '--actor', actor, '--all')).operations;
     runs.push(last?.operation ?? '');
     ended ||= last?.endedAt?.slice(11, 19) ?? '';
   }
@@ -180,10 +180,10 @@ test('each run of an operation is found by its own name', async () => {
 });
 
 test('the past is asked for by time; what is no type, time or outcome is refused', async () => {
-  const run = await toys.start({ zone: 'zone06.toy' });
+  const run = await toys.start({ zone: 'zone14' });
   await run.handle.result();
   const ids = async (...args: string[]) =>
-    (await json<List>('list', '--zone', 'zone06.toy', ...args)).operations.map(({ id }) => id);
+    (await json<List>('list', '--zone', 'zone14', ...args)).operations.map(({ id }) => id);
   assert.deepEqual(await ids('--since', '1h'), [run.id]);
   assert.deepEqual(await ids('--since', '1ms'), []);
   assert.deepEqual(await ids('--until', '1h'), []);
@@ -321,17 +321,17 @@ test('without a worker, explain says what was said last and that nobody polls', 
 });
 
 test('one that was terminated is found as such, and explained by who did it', async () => {
-  const run = await toys.start({ zone: 'zone09.toy', approval: true });
+  const run = await toys.start({ zone: 'zone15', approval: true });
   await inState(run, 'blocked');
   await run.handle.terminate('the zone is gone');
   await assert.rejects(run.handle.result());
   const listed = async (...args: string[]) =>
-    (await json<List>('list', '--zone', 'zone09.toy', ...args)).operations.map(({ id }) => id);
+    (await json<List>('list', '--zone', 'zone15', ...args)).operations.map(({ id }) => id);
   const deadline = Date.now() + 10_000;
   while ((await listed('--state', 'blocked')).length > 0) assert.ok(Date.now() < deadline);
   assert.deepEqual(await listed('--outcome', 'terminated'), [run.id]);
   const { stdout } = await op('explain', run.id);
-  assert.match(stdout, /^ToyZone-\d+ \(ToyZone, zone zone09\.toy\): failed, the zone is gone$/m);
+  assert.match(stdout, /^ToyZone-\d+ \(ToyZone, zone zone15\): failed, the zone is gone$/m);
   assert.doesNotMatch(stdout, /answer with|you can/);
   const shown = await op('show', run.id);
   assert.match(shown.stdout, /^ToyZone-\d+\.[0-9a-f]{8} {2}ToyZone {2}terminated/);

@@ -184,7 +184,13 @@ suite('an ordinary form means the same as the strict one', () => {
     });
 
   test('editors still refuse what is wrong', () => {
-    for (const lines of [{ dns: 'false' }, { https: 'true' }, { zone: 'three' }, { region: '1' }])
+    for (const lines of [
+      { dns: 'false' },
+      { https: 'true' },
+      { zone: 'three' },
+      { region: '1' },
+      { hosts: '{ cidr: 10.0.0.0/8, proxy: { uri: a } }' },
+    ])
       assert.equal(
         editor.safeParse(parseYaml(zoneText(lines), 'zone')).success,
         false,

@@ -39,6 +39,12 @@ suite('refused with its line', () => {
     ['a list that is never closed', 'a: 1\nb: [1,\n', 'line 3', /^YAML \(Flow sequence/],
     ['a key twice', 'a: 1\na: 2\n', 'line 2', /^each key once$/],
     ['tabs as indentation', 'a:\n\tb: 1', 'line 2', /by spaces/],
+    [
+      'a no-break space that breaks a later line',
+      'a:\n  b:\u00A01\n  # c\n  d: 2',
+      'line 2',
+      /no-break space/,
+    ],
     ['two documents', 'a: 1\n---\nb: 2', 'line 2', /^one document/],
     ['a tag of another program', 'a: 1\nb: !include x', 'line 2', /!include/],
     ['an unknown directive', '%FOO bar\n---\na: 1', 'line 1', /%FOO/],
