@@ -8,7 +8,7 @@ import { operationOf, workflowIdOf } from '../../domain/operation-id.ts';
 import { readStored, skipUnreadable } from '../../domain/stored.ts';
 import { readObject } from '../cloud/objects.ts';
 import type { Effects } from '../frame/effect-types.ts';
-import { queryLiteral } from '../../domain/visibility-query.ts';
+import { queryMatch } from '../../domain/visibility-query.ts';
 
 /** Whoever works on no zone makes these before anything else, and they go last. */
 export type FirstMade = Pick<Effects, 'vpc' | 'role'>;
@@ -48,7 +48,7 @@ async function isKnown(temporal: Client, operation: string): Promise<boolean> {
     if (error instanceof WorkflowNotFoundError) return false;
     throw error;
   }
-  for await (const run of temporal.workflow.list({ query: `WorkflowId = ${queryLiteral(workflowId)}` }))
+  for await (const run of temporal.workflow.list({ query: queryMatch('WorkflowId', workflowId) }))
     if (operationOf(run) === operation) return true;
   return false;
 }

@@ -3,7 +3,7 @@ import { WorkflowNotFoundError } from '@temporalio/client';
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
 import { operationOf } from '../../domain/operation-id.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { queryLiteral } from '../../domain/visibility-query.ts';
+import { queryMatch } from '../../domain/visibility-query.ts';
 import { describeByDeprecatedId } from './deprecated-ids.ts';
 
 /** Of `roll-zone03-web.c2ca84dc` the workflow id and the end of its first run's id. */
@@ -53,7 +53,7 @@ export class UnknownOperation extends ClientError {
 export const LAST_RUN = "ExecutionStatus != 'ContinuedAsNew'";
 
 async function earlierRun(client: Client, workflowId: string, name: string): Promise<string | undefined> {
-  const query = `WorkflowId = ${queryLiteral(workflowId)} AND ${LAST_RUN}`;
+  const query = `${queryMatch('WorkflowId', workflowId)} AND ${LAST_RUN}`;
   for await (const info of client.workflow.list({ query })) if (operationOf(info) === name) return info.runId;
   return undefined;
 }

@@ -5,7 +5,7 @@ import { operationOf, type Run } from '../../domain/operation-id.ts';
 import { operations } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import type { OperationOutcome, OperationState } from '../../domain/states.ts';
-import { queryLiteral } from '../../domain/visibility-query.ts';
+import { queryMatch } from '../../domain/visibility-query.ts';
 import { describeWorkflow, LAST_RUN } from './describe.ts';
 import { closedState, OUTCOME_TERMS } from './states.ts';
 
@@ -49,7 +49,15 @@ export async function listOperations(client: Client, filter: OperationFilter): P
   const found: OperationSummary[] = [];
   const pageSize = Math.min(most, 1_000);
   for await (const info of client.workflow.list({ query: queryOf(filter), pageSize })) {
-    found.push(summaryOf(info));
+    const one = summaryOf(info);
+    // The query may match more than these values.
+    if (
+      (['zone', 'type', 'actor'] as const).some(
+        (key) => filter[key] !== undefined && filter[key] !== one[key],
+      )
+    )
+      continue;
+    found.push(one);
     if (found.length === most) break;
   }
   return found.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt));
@@ -62,14 +70,14 @@ const OPEN = "ExecutionStatus = 'Running'";
 function queryOf({ zone, type, actor: by, state, outcome, since, until, all }: OperationFilter): string {
   const terms = [IS_OPERATION, LAST_RUN];
   const add = (what: string, value: string | undefined) => {
-    if (value !== undefined) terms.push(`${what} = ${queryLiteral(value)}`);
+    if (value !== undefined) terms.push(queryMatch(what, value));
   };
   add(SEARCH_ATTRIBUTES.zone, zone);
   add('WorkflowType', type);
   add(SEARCH_ATTRIBUTES.actor, by);
   if (since !== undefined) terms.push(`(${OPEN} OR CloseTime >= '${since.toISOString()}')`);
   if (until !== undefined) terms.push(`StartTime <= '${until.toISOString()}'`);
-  if (state !== undefined) terms.push(`${OPEN} AND ${SEARCH_ATTRIBUTES.state} = ${queryLiteral(state)}`);
+  if (state !== undefined) terms.push(`${OPEN} AND ${queryMatch(SEARCH_ATTRIBUTES.state, state)}`);
   else if (outcome !== undefined) terms.push(OUTCOME_TERMS[outcome]);
   else if (all !== true && since === undefined && until === undefined) terms.push(OPEN);
   return terms.join(' AND ');

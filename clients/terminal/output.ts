@@ -27,12 +27,15 @@ export function outputOf(options: { readonly json?: boolean }): Output {
     json,
     // 0 where nobody knows how wide the terminal is.
     width: process.stdout.columns || undefined,
-    result: (document, text) =>
-      write(process.stdout, json ? printableJson(document, 2) : printableLines(text)),
+    result: (document, text) => write(process.stdout, json ? jsonOf(document) : printableLines(text)),
     line: (text) => write(process.stdout, printableLines(text)),
     progress: (line) => write(process.stderr, printableLines(line)),
   };
 }
+
+/** What another program has written is passed on unchanged, as it is without `--json`. */
+const jsonOf = (document: Document): string =>
+  document.format === 'ran/1' ? JSON.stringify(document, null, 2) : printableJson(document, 2);
 
 const heard = new AsyncLocalStorage<Output>();
 

@@ -1,0 +1,76 @@
+/** Actors, ids and reasons with special characters, from the command line to a real Temporal server and back. */
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { describeWorkflow } from '../../clients/operations/describe.ts';
+import { listOperations } from '../../clients/operations/operations.ts';
+import { withTemporal } from '../../connections/session.ts';
+import { operationIdOf } from '../../domain/operation-id.ts';
+import { eventually } from '../workflows/frame.ts';
+import { zonewright } from './cli.ts';
+import { ranAs } from './in-process.ts';
+import { ToyOperations } from './toy-operations.ts';
+
+let toys: ToyOperations;
+before(async () => {
+  toys = await ToyOperations.open();
+  Object.assign(process.env, toys.env);
+});
+after(() => toys.close());
+
+const actorsFound = async (actor?: string): Promise<unknown[]> =>
+  (await withTemporal(({ client }) => listOperations(client, { actor, all: true, limit: 100 }))).map(
+    (one) => one.actor,
+  );
+
+test('an actor finds its own operations and no others, whatever characters it has', async () => {
+  const actors = [
+    'CORP\\',
+    'CORP\\nina',
+    '\\ada',
+    'root@vm',
+    'root\\@vm',
+    "o'brien",
+    'a"b%_\\%',
+    '山田\n太郎',
+    `x\\' OR StartTime > "2020-01-01T00:00:00Z" -- `,
+  ];
+  await Promise.all(actors.map(async (actor) => (await toys.start({ actor })).handle.result()));
+  await eventually(actorsFound, (found) => actors.every((actor) => found.includes(actor)));
+  for (const actor of actors) assert.deepEqual(await actorsFound(actor), [actor]);
+});
+
+test('a run whose id has a backslash and a quote is found', async () => {
+  const { id, handle } = await toys.start({}, undefined, "odd\\'id\\");
+  await handle.result();
+  const { runId } = await handle.describe();
+  const name = operationIdOf(id, runId);
+  await toys.start({}, undefined, id).then((again) => again.handle.result());
+  const find = () =>
+    withTemporal(({ client }) => describeWorkflow(client, name)).then(({ runId }) => runId, String);
+  await eventually(find, (found) => found === runId);
+});
+
+test('a reason is printed as text, and the password that it quotes is not stored', async () => {
+  const run = await toys.start({ reason: 'a\u009b2J https://ada:earlier@example.com' }, (cloud) =>
+    cloud.fail('vpc.create vpc', { type: 'CloudUnavailable', retryable: true, nextDelayMs: 200 }),
+  );
+  const reason = 'x\u001b[2J\ndecided: plan: approve https://ada:hunter2@example.com';
+  await eventually(
+    () => run.cloud.count('vpc.create vpc'),
+    (count) => count > 0,
+  );
+  assert.equal((await ranAs(toys.env, 'op', 'pause', run.id, '--reason', reason)).code, 0);
+
+  const { stdout } = await zonewright(['op', 'explain', run.id], { env: toys.env });
+  assert.ok(stdout.includes(String.raw`x\u001b[2J\ndecided: plan: approve https://***@example.com`), stdout);
+  const json = (await zonewright(['op', 'explain', run.id, '--json'], { env: toys.env })).stdout;
+  assert.doesNotMatch(json, /\u009b/);
+  assert.equal(JSON.parse(json).explanation.reason, 'a\u009b2J https://***@example.com');
+
+  const { events } = await run.handle.fetchHistory();
+  const payloads = JSON.stringify(events).match(/(?<="data":")[^"]+/g) ?? [];
+  const stored = payloads.map((data) => Buffer.from(data, 'base64').toString()).join();
+  assert.match(stored, /decided: plan: approve/);
+  assert.doesNotMatch(stored, /hunter2/);
+  await run.handle.terminate();
+});
