@@ -114,14 +114,18 @@ function tokensOf(text: string, refuse: Refuse): CST.Token[] {
       tokens.push(token);
       if (token.type === 'error' && ++errors > MOST_ERRORS) return tokens;
     }
-    // The stack also holds the document and a scalar, and a list may have an unfinished entry. `Tree` checks both exactly.
+    // The stack also holds the document and a scalar. `Tree` checks both limits exactly.
     if (parser.stack.length > LIMITS.nesting + 2) throw refuse([{ at, expected: WITHIN.nesting }]);
     const open = parser.stack.at(-1);
-    if (CST.isCollection(open) && open.items.length > LIMITS.entries + 1)
+    if (CST.isCollection(open) && hasTooManyEntries(open.items))
       throw refuse([{ at: open.offset, expected: WITHIN.entries }]);
   }
   return [...tokens, ...parser.end()];
 }
+
+/** The last item may be only a comma or a comment. */
+const hasTooManyEntries = (items: readonly CST.CollectionItem[]): boolean =>
+  items.length > LIMITS.entries + 1 || Boolean(items[LIMITS.entries]?.key ?? items[LIMITS.entries]?.value);
 
 /** Nothing but comments, as after a last `---`. */
 const isEmpty = ({ contents }: Document.Parsed): boolean =>

@@ -1,0 +1,91 @@
+/** The limits of docs/files.md: input at a limit is taken, and the refusal past it names the limit. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite, test } from 'node:test';
+import { startFields } from '../../clients/requests/start-options.ts';
+import { readYamlFile } from '../../clients/yaml-file.ts';
+import { readLimited } from '../../connections/read-limited.ts';
+import { inputLimitIssue, LIMITS, WITHIN } from '../../domain/limits.ts';
+import { parse } from '../../domain/parse.ts';
+import { servicesSchema } from '../../domain/services/spec.ts';
+import { parseYaml } from '../../domain/yaml.ts';
+
+const lines = (count: number, line: (at: number) => string): string =>
+  Array.from({ length: count }, (_, at) => line(at)).join('\n');
+const nested = (levels: number, inner = '1'): string => `${'['.repeat(levels)}${inner}${']'.repeat(levels)}`;
+const names = (limit: keyof typeof LIMITS) => (error: unknown) => String(error).includes(WITHIN[limit]);
+
+suite('a file', () => {
+  const cases: readonly (readonly [keyof typeof LIMITS, string, (amount: number) => string])[] = [
+    ['fileBytes', 'comments', (bytes) => '#'.repeat(bytes)],
+    ['tokens', 'empty lines', (count) => '\n'.repeat(count)],
+    ['nesting', 'lists', nested],
+    ['nesting', 'maps', (levels) => `${lines(levels, (at) => `${' '.repeat(at)}a:`)} 1`],
+    ['nesting', 'aliases', (levels) => `- &a ${nested(30)}\n- ${nested(levels - 31, '*a')}`],
+    ['entries', 'a list', (count) => `[${'1,'.repeat(count)}]`],
+    ['entries', 'a map', (count) => lines(count, (at) => `k${at}: 1`)],
+    ['textLength', 'plain text', (length) => `a: ${'x'.repeat(length)}`],
+  ];
+  for (const [limit, what, textOf] of cases)
+    test(`${limit}: ${what}`, () => {
+      assert.doesNotThrow(() => parseYaml(textOf(LIMITS[limit]), 'it'));
+      assert.throws(() => parseYaml(textOf(LIMITS[limit] + 1), 'it'), names(limit));
+    });
+
+  test('aliases of a long text', () => {
+    const text = `- &a ${'x'.repeat(100_000)}\n${lines(500, () => '- *a')}`;
+    assert.throws(() => parseYaml(text, 'it'), names('expandedCharacters'));
+  });
+
+  test('merges that multiply', () => {
+    const text = `a0: &a0 {x: 1}\n${lines(40, (at) => `a${at + 1}: &a${at + 1} {<<: [*a${at}, *a${at}]}`)}`;
+    assert.throws(() => parseYaml(text, 'it'), names('expandedValues'));
+  });
+
+  test('is not read past the limit', async () => {
+    await assert.rejects(readYamlFile('/dev/zero', 'it'), names('fileBytes'));
+    assert.throws(() => parseYaml(readLimited('/dev/zero'), 'it'), names('fileBytes'));
+  });
+
+  test('may use one anchor 2,000 times', () => {
+    const base =
+      's: &base\n  health: &health { path: /healthz }\n  containers: [{ name: app, image: "a:1", port: 80 }]';
+    const text = `${base}\n${lines(2_000, (at) => `s${at}: { <<: *base, health: *health, num_instances: 3 }`)}`;
+    const services = parse(servicesSchema, parseYaml(text, 'it', servicesSchema), 'it');
+    assert.equal(Object.keys(services).length, 2_001);
+    assert.deepEqual(services['s1999'], { ...services['s'], num_instances: 3 });
+  });
+});
+
+suite('the input of an operation', () => {
+  const cases: readonly (readonly [keyof typeof LIMITS, (amount: number) => object])[] = [
+    ['reasonLength', (length) => ({ reason: 'x'.repeat(length) })],
+    ['nameLength', (length) => ({ actor: 'x'.repeat(length) })],
+    ['textLength', (length) => ({ spec: { args: ['x'.repeat(length)] } })],
+    ['entries', (length) => ({ only: Array.from({ length }, () => 'a') })],
+    ['nesting', (levels) => ({ spec: JSON.parse(nested(levels)) as unknown })],
+  ];
+  for (const [limit, inputOf] of cases)
+    test(limit, () => {
+      assert.equal(inputLimitIssue(inputOf(LIMITS[limit])), undefined);
+      assert.equal(inputLimitIssue(inputOf(LIMITS[limit] + 1))?.expected, WITHIN[limit]);
+    });
+
+  test('a key that would be dropped', () => {
+    assert.equal(inputLimitIssue(JSON.parse('{"labels": {"__proto__": "a"}}'))?.path, 'labels');
+  });
+
+  test('--reason is refused before anything is planned', () => {
+    const given = (name: string) => (name === 'reason' ? 'x'.repeat(10_001) : undefined);
+    assert.throws(() => startFields(given), /--reason: 10,001 characters — expected .*limit of 10,000/);
+  });
+});
+
+test('docs/files.md states every limit', () => {
+  const page = readFileSync(join(import.meta.dirname, '../../docs/files.md'), 'utf8');
+  for (const expected of Object.values(WITHIN)) {
+    const [, figure = '?'] = /limit of ([\d,]+ \w+)/.exec(expected) ?? [];
+    assert.ok(page.includes(figure), figure);
+  }
+});
