@@ -10,6 +10,7 @@ import { scheduleActs } from './acts/schedules.ts';
 import type { createZoneActs } from './acts/zone.ts';
 import { createLooks } from './looks/index.ts';
 import type { ActivitySettings } from './settings.ts';
+import type { storedResourceLooks } from './looks/initial-resources.ts';
 import type { createZoneLooks } from './looks/zone.ts';
 import type { Clients } from './cloud/clients.ts';
 import { fenceReader, permitsOf } from './cloud/fences.ts';
@@ -124,7 +125,9 @@ export const createPkiActivities = (clients: Clients, settings: EffectSettings &
   });
 
 /** Names, inputs and results, for workflows: `import type`. */
-export type Looks = ReturnType<typeof createLooks> & ReturnType<typeof createZoneLooks>;
+export type Looks = ReturnType<typeof createLooks> &
+  ReturnType<typeof createZoneLooks> &
+  ReturnType<typeof storedResourceLooks>;
 export type Acts = ReturnType<typeof createActs> &
   ReturnType<typeof createZoneActs> &
   ReturnType<typeof catchUpActs> &

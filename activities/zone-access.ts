@@ -14,7 +14,7 @@ export interface ZoneAccess {
 
 /** What backups need on the machine that makes and proves them. */
 export interface BackupAccess {
-  /** With the machine's own role, which opens the zone's backups to it: to write and to read, never to delete. */
+  /** With the machine's own role, which opens the zone's backups to it: to write and to read, never to delete. It also reads the zone's initial resources. */
   readonly s3: S3Client;
   readonly scratch: ScratchSettings;
 }

@@ -4,6 +4,7 @@ import { eager } from './frame/eager.ts';
 import { activitiesOf } from './frame/activities-of.ts';
 import { etcdOf } from './cloud/etcd.ts';
 import { createZoneActs } from './acts/zone.ts';
+import { storedResourceLooks } from './looks/initial-resources.ts';
 import { createZoneLooks } from './looks/zone.ts';
 import type { ZoneAccess } from './zone-access.ts';
 import { discoveryMemberEffect } from './effects/discovery-member.ts';
@@ -51,7 +52,7 @@ export const createZoneActivities = (
   const all = {
     ...activitiesOf(effects, settings),
     ...acting({ ...createZoneActs(access), ...catchUpActs(effects, settings) }, settings.permits),
-    ...looking(createZoneLooks(access)),
+    ...looking({ ...createZoneLooks(access), ...storedResourceLooks(access.kubernetes, access.backups.s3) }),
   };
   return { ...all, 'node.ready': eager(all['node.ready']), 'pod.answers': eager(all['pod.answers']) };
 };

@@ -5,7 +5,7 @@ import { bootstrapActs } from './bootstrap.ts';
 import { clusterMadeActs } from './cluster-made.ts';
 import { etcdMemberActs } from './etcd-members.ts';
 import { etcdActs } from './etcd.ts';
-import { initialResourceActs } from './initial-resources.ts';
+import { initialResourceActs, storedResourceActs } from './initial-resources.ts';
 import { nodeActs } from './nodes.ts';
 import { podActs } from './pods.ts';
 import { restoredActs } from './restored.ts';
@@ -23,4 +23,5 @@ export const createZoneActs = ({ kubernetes, etcd, discovery, backups }: ZoneAcc
   ...podActs(kubernetes),
   ...restoredActs(etcd),
   ...serviceActs({ kubernetes, discovery }),
+  ...storedResourceActs(kubernetes, backups.s3),
 });

@@ -2,14 +2,25 @@
 import { ApiException } from '@kubernetes/client-node';
 import { fetch } from 'undici';
 import { NotYet } from '../../domain/errors.ts';
-import type { KubernetesObject, ObjectRef } from '../../domain/zone/initial-resources.ts';
+import { exactJson } from '../../domain/exact-json.ts';
+import { reasonOf } from '../../domain/reasons/failure.ts';
+import { refOf, type KubernetesObject, type ObjectRef } from '../../domain/zone/initial-resources.ts';
 import { connectionsTo } from './connections.ts';
 import type { KubernetesAccess } from './kubernetes.ts';
+import { kubernetesStatus, orNoObject } from './kubernetes-errors.ts';
 import { mayChange } from './leave.ts';
 
 /** Whose fields they are, as Kubernetes keeps account of it. */
 const MANAGER = 'zonewright';
 const DELAY_MS = 2_000;
+const STRICT = `fieldManager=${MANAGER}&fieldValidation=Strict`;
+const APPLY_PATCH = 'application/apply-patch+yaml';
+
+/** Server-side apply refuses, with status 500, an object that does not fit its schema exactly. */
+const isUntyped = (error: unknown): boolean =>
+  kubernetesStatus(error) === 500 && (error as Error).message.includes('failed to create typed patch object');
+
+class UnknownKind extends NotYet {}
 
 interface Discovered {
   readonly resources: readonly {
@@ -21,13 +32,20 @@ interface Discovered {
 
 export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
   const groups = new Map<string, Promise<Discovered>>();
-  const ask = async (method: 'GET' | 'PATCH', path: string, body?: object): Promise<unknown> => {
+  const ask = async (
+    method: 'GET' | 'PATCH' | 'POST' | 'DELETE',
+    path: string,
+    body?: object,
+    contentType = 'application/json',
+  ): Promise<unknown> => {
     if (method !== 'GET') await mayChange(`${method} ${path.split('?')[0]}`);
     const answer = await fetch(new URL(path, access.server), {
-      ...{ method, signal, dispatcher: connectionsTo(access) },
+      method,
+      signal,
+      dispatcher: connectionsTo(access),
       ...(body && {
-        body: JSON.stringify(body),
-        headers: { 'content-type': 'application/apply-patch+yaml' },
+        body: exactJson(body),
+        headers: { 'content-type': contentType },
       }),
     });
     const text = await answer.text();
@@ -48,27 +66,64 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
     });
     const resource = group.resources.find((one) => one.kind === kind && !one.name.includes('/'));
     if (resource === undefined)
-      throw new NotYet(`waiting until the API server knows ${kind} of ${apiVersion}`, DELAY_MS);
+      throw new UnknownKind(`waiting until the API server knows ${kind} of ${apiVersion}`, DELAY_MS);
     const prefix = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
     const scope = resource.namespaced ? `/namespaces/${encodeURIComponent(namespace)}` : '';
     return `${prefix}${scope}/${resource.name}/${encodeURIComponent(name)}`;
   };
+  /** @returns false if the object exists already */
+  const create = async (path: string, object: KubernetesObject): Promise<boolean> => {
+    try {
+      await ask('POST', `${path.slice(0, path.lastIndexOf('/'))}?${STRICT}`, object);
+      return true;
+    } catch (error) {
+      if (kubernetesStatus(error) === 409 && (error as Error).message.includes('AlreadyExists')) return false;
+      throw error;
+    }
+  };
+  const apply = async (path: string, object: KubernetesObject): Promise<void> => {
+    try {
+      await ask('PATCH', `${path}?fieldManager=${MANAGER}&force=true`, object, APPLY_PATCH);
+    } catch (error) {
+      if (!isUntyped(error)) throw error;
+      // Plain `kubectl apply` accepts some of these, such as a variable that is set twice, and gets a final answer for the others.
+      if (!(await create(path, object)))
+        await ask('PATCH', `${path}?${STRICT}`, object, 'application/merge-patch+json');
+    }
+  };
+  const writing =
+    (write: (path: string, object: KubernetesObject) => Promise<unknown>) =>
+    async (object: KubernetesObject, namespace: string): Promise<ObjectRef> => {
+      const ref = refOf(object, namespace);
+      const path = await pathOf(ref);
+      try {
+        await write(path, object);
+      } catch (error) {
+        // Its namespace, or what it refers to, comes with another object.
+        if (!(error instanceof ApiException) || error.code !== 404) throw error;
+        throw new NotYet(`waiting until ${ref.kind} "${ref.name}" can be made: ${reasonOf(error)}`, DELAY_MS);
+      }
+      return ref;
+    };
   return {
     read: async (ref: ObjectRef): Promise<unknown> => ask('GET', await pathOf(ref)),
 
     /** Makes an object, or what it says of one that is there. @returns what identifies it */
-    apply: async (object: KubernetesObject, namespace: string): Promise<ObjectRef> => {
-      const { apiVersion, kind, metadata } = object;
-      const ref = { apiVersion, kind, name: metadata.name, namespace: metadata.namespace ?? namespace };
-      const path = await pathOf(ref);
+    apply: writing(apply),
+
+    /** Leaves an object that exists as it is. */
+    create: writing(create),
+
+    /** Deletes an object and what it owns. @returns whether it is gone yet */
+    remove: async (ref: ObjectRef): Promise<boolean> => {
       try {
-        await ask('PATCH', `${path}?fieldManager=${MANAGER}&force=true`, object);
+        const path = await pathOf(ref);
+        await orNoObject(ask('DELETE', `${path}?propagationPolicy=Background`));
+        return (await orNoObject(ask('GET', path))) === undefined;
       } catch (error) {
-        // Its namespace, or what it refers to, comes with another object.
-        if (!(error instanceof ApiException) || error.code !== 404) throw error;
-        throw new NotYet(`waiting until ${kind} "${metadata.name}" can be made: ${error.message}`, DELAY_MS);
+        if (error instanceof UnknownKind) return true;
+        throw error;
       }
-      return ref;
     },
   };
 }

@@ -1,14 +1,15 @@
 import { Context } from '@temporalio/activity';
 import { gzipSync } from 'node:zlib';
+import pMap from 'p-map';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { sha256Hex } from '../../domain/hash.ts';
-import { renderedKey, type KubernetesObject, type ObjectRef } from '../../domain/zone/initial-resources.ts';
-import { lastingOf, unready } from '../../domain/zone/readiness.ts';
+import { exactJson } from '../../domain/exact-json.ts';
+import { refOf, type ObjectRef } from '../../domain/zone/initial-resources.ts';
+import { failureOf, lastingOf, unready } from '../../domain/zone/readiness.ts';
 import type { Clients } from '../cloud/clients.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes.ts';
 import { orNoObject } from '../cloud/kubernetes-errors.ts';
-import { readObject } from '../cloud/objects.ts';
 import { objectsApi } from '../cloud/objects-api.ts';
+import { readRendered, readStage, type StagedObject, type StageRef } from '../cloud/rendered-resources.ts';
 import { asActivity } from '../frame/failures.ts';
 
 export interface ResourcesWanted {
@@ -20,8 +21,6 @@ export interface ResourcesWanted {
 
 /** Characters in one answer: a payload carries 32 KiB. */
 const PAGE_LENGTH = 26_000;
-/** A definition of a resource may have a megabyte, most of it words. */
-const MAX_BYTES = 16 * 1_048_576;
 const DELAY_MS = 2_000;
 
 /** What others rendered and sent: read where there are credentials, applied where the API server is reached. */
@@ -30,11 +29,11 @@ export const renderedLooks = ({ s3 }: Pick<Clients, 's3'>) => ({
   'resources.page': asActivity(
     'read initial resources',
     async ({ bucket, digest, from }: ResourcesWanted) => {
-      const { namespace, objects: all } = await mustReadRendered(s3, bucket, digest);
+      const { namespace, objects: all } = await readRendered(s3, bucket, digest);
       const objects: string[] = [];
       let length = 0;
       for (const object of all.slice(from)) {
-        const packed = gzipSync(JSON.stringify(object)).toString('base64');
+        const packed = gzipSync(exactJson(object)).toString('base64');
         length += packed.length;
         if (length > PAGE_LENGTH && objects.length > 0) break;
         objects.push(packed);
@@ -48,24 +47,36 @@ export const renderedLooks = ({ s3 }: Pick<Clients, 's3'>) => ({
   'resources.lasting': asActivity(
     'read initial resources',
     async ({ bucket, digests }: { readonly bucket: string; readonly digests: readonly string[] }) => {
-      const all = await Promise.all(digests.map((digest) => mustReadRendered(s3, bucket, digest)));
-      return all.flatMap(({ namespace, objects }) => lastingOf(objects, namespace));
+      const all = await Promise.all(digests.map((digest) => readRendered(s3, bucket, digest)));
+      return all.flatMap(({ namespace, objects, stages }) => {
+        // Not hooks, which may have been deleted.
+        const awaited = stages && new Set(stages.flatMap((stage) => stage.awaited));
+        return lastingOf(
+          objects.filter((_, at) => awaited?.has(at) ?? true),
+          namespace,
+        );
+      });
     },
   ),
 });
 
-async function mustReadRendered(s3: Clients['s3'], bucket: string, digest: string) {
-  const name = { bucket, key: renderedKey(digest) };
-  const found = await readObject(s3, name, Context.current().cancellationSignal, MAX_BYTES);
-  if (found === undefined || sha256Hex(found.text) !== digest) {
-    const why = found === undefined ? 'it is gone' : 'it is not what was planned';
-    throw new ZonewrightError('GateFailed', `Cannot use "${bucket}/${name.key}": ${why}`);
-  }
-  return JSON.parse(found.text) as {
-    readonly namespace: string;
-    readonly objects: readonly KubernetesObject[];
-  };
-}
+export const storedResourceLooks = (access: KubernetesAccess, s3: Clients['s3']) => ({
+  /** Waits until what a stage awaits is ready. Fails as soon as one of its jobs or pods has failed. */
+  'resources.ready': asActivity('check objects', async (ref: StageRef) => {
+    const { namespace, awaited } = await readStage(s3, ref);
+    const api = objectsApi(access, Context.current().cancellationSignal);
+    const check = async ({ object, label }: StagedObject): Promise<string[]> => {
+      const seen = await orNoObject(api.read(refOf(object, namespace)));
+      const failure = failureOf(object, seen);
+      if (failure !== undefined) throw new ZonewrightError('GateFailed', `${label} has failed: ${failure}`);
+      const because = unready(object, seen);
+      return because === undefined ? [] : [`${label}: ${because}`];
+    };
+    const missing = (await pMap(awaited, check, { concurrency: 8 })).flat();
+    if (missing.length > 0) throw new NotYet(`waiting for ${missing.join('; ')}`.slice(0, 1_000), DELAY_MS);
+    return { ready: awaited.length };
+  }),
+});
 
 export const objectLooks = (access: KubernetesAccess) => ({
   /** Waits until each of these objects is what it shall be; says which are not, and why. */
@@ -75,7 +86,7 @@ export const objectLooks = (access: KubernetesAccess) => ({
       const api = objectsApi(access, Context.current().cancellationSignal);
       const looked = await Promise.all(
         objects.map(async (ref) => {
-          const because = unready(ref.kind, await orNoObject(api.read(ref)));
+          const because = unready(ref, await orNoObject(api.read(ref)));
           return because === undefined ? [] : [`${ref.kind} ${ref.name}: ${because}`];
         }),
       );

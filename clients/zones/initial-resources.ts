@@ -1,45 +1,52 @@
 /** From the manifests and charts that a zone's file names to the objects that its creation applies. */
 import { PutObjectCommand } from '@aws-sdk/client-s3';
-import { readdir, readFile, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { hash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import type { AwsClients } from '../../connections/aws.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
-import { parse } from '../../domain/parse.ts';
+import { exactJson } from '../../domain/exact-json.ts';
 import { together } from '../../domain/together.ts';
+import { borderActivities } from '../../domain/zone/border-activities.ts';
 import {
-  inOrder,
-  objectSchema,
+  MAX_RENDERED_BYTES,
   renderedKey,
   withRole,
   type KubernetesObject,
   type RenderedResources,
   type ResourceSource,
 } from '../../domain/zone/initial-resources.ts';
+import { IMPLIED, planStages, providedBy, type RenderedDocument } from '../../domain/zone/resource-stages.ts';
 import { FORMAT_METADATA } from '../../domain/stored.ts';
-import { parseManifests } from './manifest-text.ts';
 import { renderChart, type Helm } from './charts.ts';
+import { readManifests } from './manifest-files.ts';
 
-/** What is read, and the text that the operation finds in the zone store. */
-export type Rendered = RenderedResources & { readonly text: string };
+export interface Rendered extends RenderedResources {
+  /** What the operation finds in the zone store. */
+  readonly text: string;
+  /** The objects that a border of 0.2.0 cannot be sent. */
+  readonly tooLargeInline: readonly string[];
+}
 
-/** Characters that one object may have once it is compressed: operations carry it in a payload. */
-const MOST = 24_000;
+/** The API server refuses a larger request. */
+const MAX_OBJECT_BYTES = 3 * 2 ** 20;
+/** Characters of a compressed object that fit into a Temporal payload. */
+const MAX_INLINE_LENGTH = 24_000;
 
 /**
  * @param folder that of the zone's file
  * @throws {InvalidInput} naming each file and object that cannot be applied
  */
-export const readResources = (
+export function readResources(
   sources: readonly ResourceSource[],
   folder: string,
   helm: Helm,
-): Promise<Rendered[]> =>
-  together(
-    folder,
-    sources.map((source) => () => within(source.name, read(source, folder, helm))),
+): Promise<Rendered[]> {
+  const existing = new Set<string>();
+  return together(
+    'the initial resources',
+    sources.map((source) => () => within(source.name, read(source, folder, helm, existing))),
   );
+}
 
 /** Says of each mistake in which of them it is. */
 async function within<T>(name: string, reading: Promise<T>): Promise<T> {
@@ -52,62 +59,96 @@ async function within<T>(name: string, reading: Promise<T>): Promise<T> {
   }
 }
 
-async function read(source: ResourceSource, folder: string, helm: Helm): Promise<Rendered> {
-  const { name, namespace, chart = '', path: where = chart } = source;
-  const documents = await (chart ? renderChart(source, folder, helm) : readManifests(resolve(folder, where)));
-  const objects = documents
-    .filter((document) => document !== null)
-    .flatMap(itemsOf)
-    .map((document, at) => parse(objectSchema, document, `${where}, object ${at + 1}`))
-    .map((object) => withRole(object, source.role));
-  const issues = objects.flatMap(issuesOf);
-  if (objects.length === 0)
-    issues.push({ path: chart ? 'chart' : 'path', value: where, expected: 'at least one object' });
-  if (issues.length > 0) throw new InvalidInput(where, issues);
-  const text = canonicalJson({ namespace, objects: inOrder(withNamespace(objects, namespace)) });
-  const kinds: Record<string, number> = {};
-  for (const { kind } of objects) kinds[kind] = (kinds[kind] ?? 0) + 1;
-  return { name, digest: sha256Hex(text), kinds, text };
+/** @param existing the namespaces and APIs that earlier entries create; this one's are added */
+async function read(
+  source: ResourceSource,
+  folder: string,
+  helm: Helm,
+  existing: Set<string>,
+): Promise<Rendered> {
+  const { name, namespace, role, chart, path = '' } = source;
+  const apis = [...existing].filter((what) => what.includes('/'));
+  const installation = chart
+    ? await renderChart(source, folder, helm, apis)
+    : { objects: await readManifests(path, folder) };
+  // Helm installs a chart that renders nothing; kubectl refuses to apply nothing.
+  if (!chart && installation.objects.length === 0)
+    throw new InvalidInput(path, [{ path: 'path', value: path, expected: 'at least one object' }]);
+  const planned = planStages(installation, namespace, existing);
+  const document = { ...planned, objects: planned.objects.map((object) => withRole(object, role)) };
+  for (const what of document.objects.flatMap(providedBy)) existing.add(what);
+  const tooLargeInline = checkObjects(name, document);
+  const text = exactJson(document);
+  const kinds = new Map<string, number>();
+  for (const [at, { kind }] of document.objects.entries())
+    if (document.origins[at] !== IMPLIED) kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
+  const stages = document.stages.length;
+  return {
+    name,
+    digest: hash('sha256', text),
+    kinds: Object.fromEntries(kinds),
+    stages,
+    text,
+    tooLargeInline,
+  };
 }
 
-async function readManifests(path: string): Promise<unknown[]> {
-  const found = await stat(path).catch((cause: unknown) => {
-    const issue = { path: 'path', value: path, expected: 'a file or a folder that exists' };
-    throw new InvalidInput('initial resources', [issue], { cause });
-  });
-  const names = found.isDirectory()
-    ? (await readdir(path)).filter((name) => /\.(ya?ml|json)$/.test(name))
-    : [''];
-  const texts = names.toSorted().map(async (name) => {
-    const file = join(path, name);
-    return parseManifests(await readFile(file, 'utf8'), file);
-  });
-  return (await Promise.all(texts)).flat();
+/**
+ * @returns the objects that are too large for a Temporal payload
+ * @throws {InvalidInput} naming those that cannot be applied at all
+ */
+function checkObjects(name: string, { objects, origins }: Required<RenderedDocument>): string[] {
+  const issues: InputIssue[] = [];
+  const tooLargeInline: string[] = [];
+  let total = 0;
+  for (const [at, object] of objects.entries()) {
+    const path = `${origins[at]} (${object.kind} ${object.metadata.name})`;
+    const json = Buffer.from(exactJson(object));
+    if (isSecret(object))
+      issues.push({ path, value: object.kind, expected: 'no Secret: the zone store keeps what is applied' });
+    if (json.length > MAX_OBJECT_BYTES) {
+      const expected = "at most 3 MiB, the API server's limit";
+      issues.push({ path, value: `${json.length} bytes of JSON`, expected });
+    } else if (json.length > 10_000 && gzipSync(json).toString('base64').length > MAX_INLINE_LENGTH)
+      tooLargeInline.push(path);
+    total += json.length + path.length + 32;
+    if (total <= MAX_RENDERED_BYTES) continue;
+    const expected = `at most ${MAX_RENDERED_BYTES / 2 ** 20} MiB in one entry`;
+    throw new InvalidInput(name, [...issues, { path, value: `${total} bytes up to here`, expected }]);
+  }
+  if (issues.length > 0) throw new InvalidInput(name, issues);
+  return tooLargeInline;
 }
 
-/** `kubectl get -o yaml` writes lists. */
-const itemsOf = (document: unknown): unknown[] => {
-  const { kind, items } = (document ?? {}) as { readonly kind?: unknown; readonly items?: unknown };
-  return kind === 'List' && Array.isArray(items) ? items : [document];
-};
+/** An empty service account token holds nothing secret: Kubernetes fills it. */
+const isSecret = ({ apiVersion, kind, type, data, stringData }: KubernetesObject): boolean =>
+  kind === 'Secret' &&
+  !apiVersion.includes('/') &&
+  (type !== 'kubernetes.io/service-account-token' || Boolean(data ?? stringData));
 
-function issuesOf(object: KubernetesObject): InputIssue[] {
-  const { kind, metadata } = object;
-  const path = `${kind} ${metadata.name}`;
-  if (kind === 'Secret')
-    return [{ path, value: kind, expected: 'no Secret: the zone store and histories keep what is applied' }];
-  const { length } = gzipSync(JSON.stringify(object)).toString('base64');
-  if (length <= MOST) return [];
-  return [{ path, value: `${length} characters, compressed`, expected: `at most ${MOST}` }];
-}
-
-/** Every cluster has these. */
-const THERE = /^(default|kube-.*)$/;
-
-function withNamespace(objects: readonly KubernetesObject[], name: string): readonly KubernetesObject[] {
-  const isThere = objects.some(({ kind, metadata }) => kind === 'Namespace' && metadata.name === name);
-  if (isThere || THERE.test(name)) return objects;
-  return [{ apiVersion: 'v1', kind: 'Namespace', metadata: { name } }, ...objects];
+/**
+ * What the plan says of the resources. A border of 0.2.0 cannot read them from the store: it is sent the objects, and applies hooks
+ * in their order without waiting for them.
+ *
+ * @param image that the border will boot from
+ * @throws {InvalidInput} if that border cannot be sent an object
+ */
+export function plannedResources(
+  rendered: readonly Rendered[],
+  image: { readonly imageId?: string | undefined; readonly release?: string | undefined },
+): RenderedResources[] {
+  const { imageId, release } = image;
+  if (release === undefined || borderActivities(release).includes('resources.apply'))
+    return rendered.map(({ name, digest, kinds, stages }) => ({ name, digest, kinds, stages }));
+  const issues = rendered.flatMap(({ name, tooLargeInline }) =>
+    tooLargeInline.map((object) => ({
+      path: `${name}: ${object}`,
+      value: imageId,
+      expected: `an image of zonewright 0.3.0 or later: one of ${release} cannot apply an object of this size. Bake one with "zonewright image bake builtin:zone"`,
+    })),
+  );
+  if (issues.length > 0) throw new InvalidInput('the initial resources', issues);
+  return rendered.map(({ name, digest, kinds }) => ({ name, digest, kinds }));
 }
 
 /** Puts them where the operation finds them that is told their hashes. */

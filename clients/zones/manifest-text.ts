@@ -1,29 +1,222 @@
-import { parseAllDocuments, type Tags } from 'yaml';
+/**
+ * Reads the text of a manifest as kubectl and Helm do. Their parser, go-yaml v2, follows neither YAML 1.1 nor 1.2 exactly, so the
+ * library only finds the structure here, and the values are resolved below. test/activities/resources-parity.test.ts compares the two.
+ */
+import { Composer, isAlias, isMap, isScalar, isSeq, Lexer, Parser, type CST, type Scalar } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
+import { integerOf, parseExactJson } from '../../domain/exact-json.ts';
 
-/** As Kubernetes reads them: `0644` is octal and `yes` is true, but `12:30` is text, and so is a day. */
-const OPTIONS = {
-  ...({ version: '1.1', merge: true, prettyErrors: true } as const),
-  customTags: (tags: Tags): Tags =>
-    tags.filter(
-      (tag) =>
-        typeof tag === 'string' || (tag.tag !== 'tag:yaml.org,2002:timestamp' && tag.format !== 'TIME'),
-    ),
-};
+export interface ManifestDocument {
+  readonly value: unknown;
+  /** The line of its file where it starts. */
+  readonly line: number;
+}
+
+/** Values that aliases may add to one document. The API server accepts 3 MiB, which holds fewer. */
+const MAX_ALIASED_VALUES = 2_000_000;
+const MAX_DEPTH = 500;
+
+/** UTF-8, or UTF-16 after a byte order mark, which is what Windows PowerShell writes. */
+export function decodeManifest(bytes: Uint8Array): string {
+  const mark = Buffer.from(bytes.subarray(0, 2)).toString('hex');
+  return new TextDecoder({ fffe: 'utf-16le', feff: 'utf-16be' }[mark] ?? 'utf-8').decode(bytes);
+}
 
 /**
- * The documents of a manifest, YAML or JSON; those that hold nothing are null.
+ * The documents of a stream of YAML or JSON, without the empty ones.
  *
- * @throws {InvalidInput} naming what cannot be read
+ * @throws {InvalidInput} naming the file and the line
  */
-export function parseManifests(text: string, where: string): unknown[] {
-  const documents = [...parseAllDocuments(text, OPTIONS)];
-  const issues = documents.flatMap(({ errors }) =>
-    errors.map(({ message, linePos }) => {
-      const [said = ''] = message.split('\n');
-      return { path: `line ${linePos?.[0].line ?? 1}`, value: said, expected: 'YAML' };
-    }),
-  );
-  if (issues.length > 0) throw new InvalidInput(where, issues);
-  return documents.map((document) => document.toJS() as unknown);
+export function parseManifests(text: string, file: string): ManifestDocument[] {
+  const documents: ManifestDocument[] = [];
+  let line = 1;
+  for (const part of text.replaceAll('\r\n', '\n').split(/(?<=\n)(?=---\s)/)) {
+    const lineAt = lineCounter(part, line);
+    try {
+      for (const { value, offset } of jsonStream(part) ?? yamlStream(part))
+        if (value !== null) documents.push({ value, line: lineAt(offset) });
+    } catch (cause) {
+      if (!(cause instanceof Unreadable)) throw cause;
+      const path = `${file}, line ${lineAt(cause.offset)}`;
+      throw new InvalidInput(file, [{ path, value: cause.message, expected: cause.expected }], { cause });
+    }
+    line = lineAt(part.length);
+  }
+  return documents;
+}
+
+/** Gives the line of each offset, which must not decrease from call to call. */
+function lineCounter(text: string, firstLine: number): (offset: number) => number {
+  let line = firstLine;
+  let at = 0;
+  return (offset) => {
+    for (; at < offset; at++) if (text[at] === '\n') line++;
+    return line;
+  };
+}
+
+class Unreadable extends Error {
+  readonly offset: number;
+  readonly expected: string;
+
+  constructor(found: string, offset: number, expected = 'YAML or JSON') {
+    super(found);
+    this.offset = offset;
+    this.expected = expected;
+  }
+}
+
+interface Located {
+  readonly value: unknown;
+  readonly offset: number;
+}
+
+/** JSON objects that follow each other, as `jq` writes them; `undefined` for any other text. */
+function jsonStream(text: string): Located[] | undefined {
+  const found: Located[] = [];
+  let offset = /^(---)?\s*/.exec(text)?.[0].length ?? 0;
+  let depth = 0;
+  let inString = false;
+  for (let at = offset; at < text.length; at++) {
+    const character = text.charAt(at);
+    if (depth === 0 && character !== '{') {
+      if (character.trim() !== '') return undefined;
+    } else if (inString) {
+      if (character === '\\') at++;
+      else inString = character !== '"';
+    } else if (character === '"') inString = true;
+    else if (character === '{' || character === '[') {
+      if (depth === 0) offset = at;
+      if (++depth > MAX_DEPTH) throw tooDeep(offset);
+    } else if ((character === '}' || character === ']') && --depth === 0) {
+      try {
+        found.push({ value: parseExactJson(text.slice(offset, at + 1)), offset });
+      } catch {
+        return undefined;
+      }
+    }
+  }
+  return depth === 0 ? found : undefined;
+}
+
+const tooDeep = (offset: number): Unreadable =>
+  new Unreadable('deeply nested values', offset, `at most ${MAX_DEPTH} levels`);
+
+function yamlStream(text: string): Located[] {
+  // Directives belong to the next document, and change nothing for go-yaml.
+  const body = text.replace(/^%YAML .*\s*$(?![^])/m, '');
+  const composer = new Composer({ schema: 'failsafe', resolveKnownTags: false, uniqueKeys: false });
+  const tokens = tokensOf(body.endsWith('\n') ? body : `${body}\n`);
+  return [...composer.compose(tokens)].map(({ errors, contents }) => {
+    const error = errors.find(({ message }) => !message.startsWith('Comments must be separated'));
+    if (error !== undefined) throw new Unreadable(error.message, error.pos[0]);
+    return { value: new Resolver().resolve(contents), offset: contents?.range[0] ?? 0 };
+  });
+}
+
+type LexerStep = 'parseQuotedScalar' | 'parseFlowCollection';
+type LexerInternals = Record<LexerStep, () => Generator<string, string>> & { indentNext: number };
+
+/** go-yaml accepts any indentation inside quotes and brackets, and published charts rely on it. The library has no option for that. */
+function* tokensOf(text: string): Generator<CST.Token> {
+  const lexer = new Lexer();
+  const internals = lexer as unknown as LexerInternals;
+  for (const name of ['parseQuotedScalar', 'parseFlowCollection'] as const) {
+    const step = internals[name].bind(lexer);
+    internals[name] = function* () {
+      const { indentNext } = internals;
+      internals.indentNext = 0;
+      const next = yield* step();
+      internals.indentNext = indentNext;
+      return next;
+    };
+  }
+  const parser = new Parser();
+  for (const lexeme of lexer.lex(text)) {
+    yield* parser.next(lexeme);
+    if (parser.stack.length > MAX_DEPTH) throw tooDeep(parser.offset);
+  }
+  yield* parser.end();
+}
+
+interface Anchored {
+  readonly value: unknown;
+  /** How many values it has, with its aliases expanded. */
+  readonly size: number;
+}
+
+/** Turns the nodes of one document into plain values. */
+class Resolver {
+  readonly #anchors = new Map<string, Anchored>();
+  #size = 0;
+  #aliased = 0;
+
+  resolve(node: unknown): unknown {
+    if (isAlias(node)) return this.#alias(node.source, node.range?.[0] ?? 0);
+    if (!isScalar(node) && !isSeq(node) && !isMap(node)) return null;
+    // The size of a text counts too, since an alias repeats it.
+    const before = this.#size;
+    this.#size += isScalar(node) ? 1 + ((node.source?.length ?? 0) >> 4) : 1;
+    let value: unknown;
+    if (isScalar(node)) value = scalarOf(node);
+    else if (isSeq(node)) value = node.items.map((item) => this.resolve(item));
+    else value = Object.fromEntries(node.items.flatMap((pair) => this.#entries(pair)));
+    if (node.anchor !== undefined) this.#anchors.set(node.anchor, { value, size: this.#size - before });
+    return value;
+  }
+
+  #alias(name: string, offset: number): unknown {
+    const anchored = this.#anchors.get(name);
+    if (anchored === undefined) throw new Unreadable(`*${name}`, offset, 'an alias of an earlier anchor');
+    this.#size += anchored.size;
+    this.#aliased += anchored.size;
+    if (this.#aliased <= MAX_ALIASED_VALUES) return anchored.value;
+    throw new Unreadable(`*${name}`, offset, `aliases that expand to at most ${MAX_ALIASED_VALUES} values`);
+  }
+
+  /** The last entry of a key wins, also where `<<` brings it in. Among the maps of one `<<` the first wins. */
+  #entries(pair: { readonly key: unknown; readonly value: unknown }): [string, unknown][] {
+    const key = this.resolve(pair.key);
+    const value = this.resolve(pair.value);
+    const node = isScalar(pair.key) ? pair.key : undefined;
+    const offset = (pair.key as Scalar | null)?.range?.[0] ?? 0;
+    if (key === '<<' && node?.type === 'PLAIN') {
+      const maps = [value].flat().toReversed();
+      if (maps.every(isRecord)) return maps.flatMap((map) => Object.entries(map));
+      throw new Unreadable('<<', offset, 'a map or a list of maps to merge');
+    }
+    if (typeof key === 'object')
+      throw new Unreadable('a key that is null, a list or a map', offset, 'text or a number as a key');
+    return [[String(key as string | number | bigint | boolean), value]];
+  }
+}
+
+export const isRecord = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+const TRUE = /^(y|Y|yes|Yes|YES|true|True|TRUE|on|On|ON)$/;
+const FALSE = /^(n|N|no|No|NO|false|False|FALSE|off|Off|OFF)$/;
+const INTEGER = /^([-+]?)(0x[\da-f]+|0b[01]+|0o?[0-7]+|[1-9]\d*|0)$/i;
+const FLOAT = /^[-+]?(\.\d+|\d+(\.\d*)?)(e[-+]?\d+)?$/i;
+
+/** `0644` is octal and `yes` is true, but `12:30` and `2001-01-01` are text. */
+function scalarOf({ source: text = '', type, tag, range }: Scalar): unknown {
+  if (tag === 'tag:yaml.org,2002:binary') return Buffer.from(text, 'base64').toString();
+  const isTyped =
+    tag === undefined ? type === 'PLAIN' : /^tag:yaml.org,2002:(int|float|bool|null)$/.test(tag);
+  if (!isTyped) return text;
+  if (/^(~|null|Null|NULL|)$/.test(text)) return null;
+  if (TRUE.test(text) || FALSE.test(text)) return TRUE.test(text);
+  if (/^([-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN))$/.test(text))
+    throw new Unreadable(text, range?.[0] ?? 0, 'a finite number, or text in quotes');
+  return (/^([-+\d]|\.\d)/.test(text) ? numberOf(text.replaceAll('_', '')) : undefined) ?? text;
+}
+
+function numberOf(text: string): number | bigint | undefined {
+  const [, sign, digits] = INTEGER.exec(text) ?? [];
+  if (digits !== undefined) {
+    const value = BigInt(digits.replace(/^0(?=\d)/, '0o')) * (sign === '-' ? -1n : 1n);
+    if (value >= -(2n ** 63n) && value < 2n ** 64n) return integerOf(value);
+  }
+  return FLOAT.test(text) && Number.isFinite(Number(text)) ? Number(text) : undefined;
 }

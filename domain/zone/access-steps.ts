@@ -9,6 +9,7 @@ import type { PlanOf } from '../resources/index.ts';
 import { storeKeys } from '../store-keys.ts';
 import { dnsChallenges } from './dns-challenges.ts';
 import { httpsFolder } from './https.ts';
+import { renderedKey } from './initial-resources.ts';
 import type { ZoneLayout } from './layout.ts';
 import { cloudStatements } from './cloud-roles.ts';
 import { relayAccess, type Statements } from './relay-access.ts';
@@ -97,6 +98,18 @@ const backups = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'
   ];
 };
 
+/** The border reads what it applies: exactly the documents that the plan names. */
+function initialResources({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
+  const Resource = (facts.resources ?? [])
+    .filter(({ stages }) => stages !== undefined)
+    // By the start of each hash, so that 50 entries leave room in IAM's 10,240 characters.
+    .map(
+      ({ digest }) =>
+        `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${renderedKey(`${digest.slice(0, 16)}*`)}`,
+    );
+  return Resource.length === 0 ? [] : [{ Effect: 'Allow', Action: ['s3:GetObject'], Resource }];
+}
+
 /** A border has the keys of public names at once, whichever ordered them, and knows services by their certificates. */
 function publicCertificates(layout: ZoneLayout): PlanOf<'role'>['statements'] {
   const { facts, spec, zone } = layout;
@@ -152,6 +165,7 @@ const OF_ROLE: Readonly<Partial<Record<MachineRole, (layout: ZoneLayout) => Stat
   border: (layout) => [
     fence(layout),
     ...backups(layout),
+    ...initialResources(layout),
     ...publicCertificates(layout),
     ...relayAccess(layout, output(roleStep('worker'))),
   ],

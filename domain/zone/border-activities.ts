@@ -39,7 +39,7 @@ const CHANGES: readonly Change[] = [
     ],
     removed: names('etcd.members service.healthy service.projected service.running service.unrouted'),
   },
-  { release: '0.3.0', added: ['cluster.bootstrap'] },
+  { release: '0.3.0', added: ['cluster.bootstrap', 'resources.apply', 'resources.ready'] },
 ];
 
 /** Compares two versions such as `0.2.0` and `0.10.1`. */

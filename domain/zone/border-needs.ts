@@ -32,7 +32,12 @@ const REPLACING_BORDER: BorderNeeds = { optional: ['cluster.watch', 'restored.ad
 
 /** An operation that is not listed works with every border. */
 export const BORDER_NEEDS: Readonly<Partial<Record<OperationType, BorderNeeds>>> = {
-  CreateZone: { fenced: true, activities: ['objects.apply', 'objects.ready'] },
+  // Its plan has stages of resources only if the image serves `resources.*`.
+  CreateZone: {
+    fenced: true,
+    activities: ['objects.apply', 'objects.ready'],
+    optional: ['resources.apply', 'resources.ready'],
+  },
   // A zone can be destroyed whatever its border is, even a dead one. It releases only what `cluster.made` has found.
   DestroyZone: { optional: ['cluster.made', 'cluster.released'] },
   UpdateZone: { fenced: true, activities: [...REMOVING, ...handlers('node-labels'), 'node.labels'] },

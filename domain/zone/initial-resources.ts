@@ -3,14 +3,19 @@ import { z } from 'zod';
 import { text } from './fields.ts';
 import { CLOUD_ROLES, type CloudRole } from './cloud-roles.ts';
 
-const NAME = /^[a-z]([a-z0-9-]{0,51}[a-z0-9])?$/;
+/** What Helm accepts as the name of a release. */
+const NAME = /^[a-z0-9]([a-z0-9.-]{0,51}[a-z0-9])?$/;
+const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
 const source = z
   .strictObject({
-    name: text(NAME, 'lower-case letters, digits and dashes, at most 53, e.g. "metrics-server"'),
-    path: text(/\S/, 'the path of a manifest, or of a folder of them, relative to this file').optional(),
+    name: text(NAME, 'lower-case letters, digits, dashes and dots, at most 53, e.g. "metrics-server"'),
+    path: text(
+      /^(?!https?:\/\/[^/]*@).*\S/,
+      'a manifest, a folder or a pattern, relative to this file, or an https:// URL without credentials',
+    ).optional(),
     chart: text(
-      /^[^\s-]\S*$/,
+      /^[^\s-].*$/,
       'a Helm chart: its folder or archive, relative to this file, or an oci:// or https:// URL',
     ).optional(),
     values: z.record(z.string(), z.json()).optional().meta({ description: 'Of the chart; nothing secret.' }),
@@ -18,7 +23,7 @@ const source = z
       description:
         'Workers may do in AWS what this controller needs. Its pods get "hostNetwork", and so their credentials.',
     }),
-    namespace: text(NAME, 'the name of a namespace, e.g. "kube-system"')
+    namespace: text(NAMESPACE, 'the name of a namespace, e.g. "kube-system"')
       .default('default')
       .meta({ description: 'Of what names none. Made, where no manifest makes it.' }),
   })
@@ -47,17 +52,24 @@ export const renderedSchema = z.strictObject({
   digest: z.string().regex(/^[0-9a-f]{64}$/, 'a SHA-256'),
   /** How many objects of each kind. */
   kinds: z.record(z.string(), z.int().min(1)),
+  /** How many stages the border reads from the store. Absent where the objects are sent to it, as to a border of 0.2.0. */
+  stages: z.int().min(0).optional(),
 });
 export type RenderedResources = z.output<typeof renderedSchema>;
 
 export const renderedKey = (digest: string): string => `resources/${digest}.json`;
 
-/** An object as Kubernetes takes it, as far as everybody must know it. */
+export const MAX_RENDERED_BYTES = 64 * 2 ** 20;
+
+/** What every Kubernetes object has. */
 export const objectSchema = z.looseObject({
   apiVersion: z.string({ error: 'e.g. "apps/v1"' }).min(1),
   kind: z.string({ error: 'e.g. "Deployment"' }).min(1),
   metadata: z.looseObject(
-    { name: z.string({ error: 'a name' }).min(1), namespace: z.string().min(1).optional() },
+    {
+      name: z.string({ error: 'a name; only a chart may use generateName instead' }).min(1),
+      namespace: z.string({ error: 'the name of a namespace, as text' }).min(1).optional(),
+    },
     { error: 'metadata with a name' },
   ),
 });
@@ -86,14 +98,16 @@ export interface ObjectRef {
   readonly namespace?: string | undefined;
 }
 
-/** What others need to be there. Whatever else may come in any order: who comes too early is tried again. */
-const FIRST = ['Namespace', 'CustomResourceDefinition'];
-export const inOrder = (objects: readonly KubernetesObject[]): KubernetesObject[] =>
-  objects.toSorted((a, b) => rank(a) - rank(b));
-const rank = ({ kind }: KubernetesObject): number => FIRST.indexOf(kind) + 1 || FIRST.length + 1;
+/** @param namespace of an object that names none */
+export const refOf = ({ apiVersion, kind, metadata }: KubernetesObject, namespace: string): ObjectRef => ({
+  apiVersion,
+  kind,
+  name: metadata.name,
+  namespace: metadata.namespace ?? namespace,
+});
 
 /** `1 Deployment, 2 ConfigMap` */
 export const kindsText = ({ kinds }: Pick<RenderedResources, 'kinds'>): string =>
   Object.entries(kinds)
     .map(([kind, count]) => `${count} ${kind}`)
-    .join(', ');
+    .join(', ') || 'no objects';

@@ -70,6 +70,8 @@ export const answers: Answers = {
   'cluster.bootstrap': () => undefined,
   'objects.apply': () => [{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'metrics' }],
   'objects.ready': ({ objects }) => ({ ready: objects.length }),
+  'resources.apply': ({ stage }) => ({ awaited: stage % 2 }),
+  'resources.ready': () => ({ ready: 1 }),
   'resources.lasting': () => [{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'metrics' }],
   // In two pages.
   'resources.page': ({ from }) => ({

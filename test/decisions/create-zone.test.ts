@@ -86,6 +86,15 @@ decisions({ type: 'CreateZone', world: new World(), input }, [
     ...{ asks: { 'failure-1': 'keep' }, then: 'GaveUp', says: /metrics to be ready/, left: PARTS },
   },
   {
+    when: 'the border reads its resources from the store, and a hook fails',
+    input: { facts: zoneFacts({ resources: [{ ...metrics, stages: 3 }] }) },
+    answers: { 'resources.ready': fails('GateFailed', 'Job "migrate" has failed') },
+    asks: { 'failure-1': 'keep' },
+    then: 'GateFailed',
+    says: /Job "migrate" has failed/,
+    left: PARTS,
+  },
+  {
     ...{ when: 'no pod answers, and the zone is kept', answers: { 'pod.answers': fails('NotYet') } },
     ...{ asks: { 'failure-1': 'keep' }, then: 'GaveUp', says: /what was made is kept/, left: PARTS },
   },

@@ -1,13 +1,20 @@
 /** What a zone begins with, from its file to what its Kubernetes is told. */
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { readResources } from '../../clients/zones/initial-resources.ts';
+import { plannedResources, readResources } from '../../clients/zones/initial-resources.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
-import { resourcesSchema } from '../../domain/zone/initial-resources.ts';
+import { resourcesSchema, type RenderedResources } from '../../domain/zone/initial-resources.ts';
+import { planZone } from '../../domain/zone/plan.ts';
+import { nodeUserData } from '../../machine/node-user-data.ts';
+import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-resources-'));
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -27,7 +34,8 @@ const issuesOf = async (sources: readonly object[]): Promise<string> => {
   assert.ok(error instanceof InvalidInput, String(error));
   return error.message;
 };
-const objectsIn = (text = '') => (JSON.parse(text) as { objects: { kind: string; data?: object }[] }).objects;
+const objectsIn = (text = '') =>
+  (JSON.parse(text) as { objects: { kind: string; metadata: { name: string }; data?: object }[] }).objects;
 
 test('manifests are read as Kubernetes reads them, and what others need comes first', async () => {
   mkdirSync(join(folder, 'all'));
@@ -59,9 +67,12 @@ test('what cannot be applied is refused before anything is made, all of it at on
   write('empty.yaml', '---\n');
   const names = ['secret', 'nameless', 'broken', 'empty', 'missing'];
   const said = await issuesOf(names.map((name) => ({ name, path: `${name}.yaml` })));
-  assert.match(said, /secret: Secret token: "Secret" — expected no Secret/);
-  assert.match(said, /nameless: metadata: \(missing\) — expected metadata with a name/);
-  assert.match(said, /broken: line \d/);
+  assert.match(said, /secret: secret\.yaml, line 1 \(Secret token\): "Secret" — expected no Secret/);
+  assert.match(
+    said,
+    /nameless: nameless\.yaml, line 1 \(Pod\): metadata: \(missing\) — expected metadata with a name/,
+  );
+  assert.match(said, /broken: broken\.yaml, line \d/);
   assert.match(said, /empty: path: "empty\.yaml" — expected at least one object/);
   assert.match(said, /missing\.yaml" — expected a file or a folder that exists/);
 });
@@ -87,4 +98,116 @@ test('only pods that call AWS by a role are put into the network of their node',
       .map(({ kind }) => kind),
   );
   assert.deepEqual(onHost, [[], ['Deployment'], ['DaemonSet', 'Deployment']]);
+});
+
+const configMap = (name: string): string => `apiVersion: v1\nkind: ConfigMap\nmetadata: { name: ${name} }\n`;
+
+test('typed and nested lists are their items', async () => {
+  const roles =
+    '{ apiVersion: rbac.authorization.k8s.io/v1, kind: RoleList, items: [{ metadata: { name: a } }, { metadata: { name: b } }] }';
+  const allowList = '{ apiVersion: example.com/v1, kind: AllowList, metadata: { name: a } }';
+  write('lists.yaml', `kind: List\nitems: [${roles}, ${allowList}]`);
+  assert.deepEqual((await rendered([{ name: 'lists', path: 'lists.yaml' }]))[0]?.kinds, {
+    Role: 2,
+    AllowList: 1,
+  });
+});
+
+test('the order of a file is kept, unless an object comes before its namespace', async () => {
+  const namespace = (name: string) => `apiVersion: v1\nkind: Namespace\nmetadata: { name: ${name} }\n`;
+  write(
+    'order.yaml',
+    [configMap('a'), namespace('one'), configMap('b, namespace: two'), namespace('two')].join('---\n'),
+  );
+  const [found] = await rendered([{ name: 'order', path: 'order.yaml' }]);
+  assert.deepEqual(
+    objectsIn(found?.text).map(({ metadata }) => metadata.name),
+    ['a', 'one', 'two', 'b'],
+  );
+});
+
+test('each error names the file, the line and the object', async () => {
+  mkdirSync(join(folder, 'faults'));
+  write('faults/a.yaml', `${configMap('a')}---\nkind: List\nitems: [{ kind: Role, metadata: { name: b } }]`);
+  write('faults/b.yaml', 'apiVersion: batch/v1\nkind: Job\nmetadata: { generateName: a- }\n---\nhunter2');
+  write('faults/c.yaml', `${configMap('a')}---\na: *missing`);
+  const said = await issuesOf([{ name: 'x', path: 'faults' }]);
+  assert.match(said, /faults\/a\.yaml, line 5, item 1 \(Role b\): apiVersion: \(missing\)/);
+  assert.match(said, /faults\/b\.yaml, line 1 \(Job\): metadata\.name: .*only a chart may use generateName/);
+  assert.match(said, /faults\/b\.yaml, line 5: "a string"/);
+  assert.match(said, /faults\/c\.yaml, line 5: "\*missing"/);
+  write('faults/kustomization.yaml', 'resources: [a.yaml]');
+  assert.match(await issuesOf([{ name: 'x', path: 'faults' }]), /kubectl kustomize/);
+});
+
+test('a Secret is refused inside a list too; an empty token and a custom kind of that name are not', async () => {
+  write(
+    'secrets.yaml',
+    'apiVersion: v1\nkind: SecretList\nitems: [{ metadata: { name: a }, type: kubernetes.io/service-account-token, data: { a: aHVudGVyMg== } }]',
+  );
+  const said = await issuesOf([{ name: 'x', path: 'secrets.yaml' }]);
+  assert.match(said, /item 1 \(Secret a\).*expected no Secret/);
+  assert.doesNotMatch(said, /aHVudGVyMg/);
+  const secret = 'kind: Secret\nmetadata: { name: a }\n';
+  write(
+    'secrets.yaml',
+    `apiVersion: example.com/v1\n${secret}---\napiVersion: v1\n${secret}type: kubernetes.io/service-account-token`,
+  );
+  assert.deepEqual((await rendered([{ name: 'x', path: 'secrets.yaml' }]))[0]?.kinds, { Secret: 2 });
+});
+
+test('aliases, nesting and objects beyond their limits are refused, naming the limit', async () => {
+  const levels = Array.from({ length: 12 }, (_, at) => `a${at + 1}: &a${at + 1} [${`*a${at},`.repeat(9)}]`);
+  const cases = [
+    [`a0: &a0 x\n${levels.join('\n')}`, /at most 2000000 values/],
+    [`a: ${'['.repeat(100_000)}`, /at most 500 levels/],
+    ['{"a":'.repeat(100_000), /at most 500 levels/],
+    [`${configMap('huge')}data: { a: ${'x'.repeat(3 * 2 ** 20)} }`, /\(ConfigMap huge\).*at most 3 MiB/],
+  ] as const;
+  for (const [text, limit] of cases) {
+    write('limit.yaml', text);
+    assert.match(await issuesOf([{ name: 'x', path: 'limit.yaml' }]), limit);
+  }
+});
+
+test('a manifest may be a URL, without credentials', async (t) => {
+  const server = createServer(({ url }, response) =>
+    response.writeHead(url === '/a.yaml' ? 200 : 404).end(configMap('a')),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  assert.deepEqual((await rendered([{ name: 'x', path: `http://${host}/a.yaml` }]))[0]?.kinds, {
+    ConfigMap: 1,
+  });
+  assert.match(await issuesOf([{ name: 'x', path: `http://${host}/b.yaml` }]), /b\.yaml.*answered 404/);
+  assert.throws(
+    () => rendered([{ name: 'x', path: `http://me:word@${host}/a.yaml` }]),
+    /without credentials/,
+  );
+});
+
+test('a large object goes through the store, which the border may read; an image of 0.2.0 is refused for it', async () => {
+  const lines = Array.from({ length: 12_000 }, (_, at) => `  key${at}: a${hash('sha512', `${at}`)}`);
+  write('large.yaml', `${configMap('large')}data:\n${lines.join('\n')}`);
+  write('small.yaml', configMap('small'));
+  const all = await rendered(['small', 'large'].map((name) => ({ name, path: `${name}.yaml` })));
+  const readable = (resources: RenderedResources[]): string[] => {
+    const { steps } = planZone(zoneSpec(), zoneFacts({ resources }), nodeUserData);
+    const role = JSON.stringify(steps.find(({ step }) => step === 'access/role-border'));
+    return role.match(/resources\/[^"]*/g) ?? [];
+  };
+  const planned = plannedResources(all, { imageId: 'ami-1', release: '0.3.0' });
+  assert.ok(JSON.stringify(planned).length < 500);
+  assert.deepEqual(
+    readable(planned),
+    all.map(({ digest }) => `resources/${digest.slice(0, 16)}*.json`),
+  );
+  const old = { imageId: 'ami-1', release: '0.2.0' };
+  assert.throws(
+    () => plannedResources(all, old),
+    /large\.yaml, line 1 \(ConfigMap large\).*0\.3\.0 or later/,
+  );
+  // The role of a zone that 0.2.0 has created stays as it is.
+  assert.deepEqual(readable(plannedResources(all.slice(0, 1), old)), []);
 });

@@ -50,7 +50,8 @@ export async function addOnsOf(domain: string, folder: string): Promise<Resource
 /** The resizer is not built, and the chart has no value that leaves it out. */
 async function withoutResizer(source: ResourceSource, path: string): Promise<ResourceSource> {
   const helm = { program: () => obtain('helm'), kubernetesVersion: TOOLS.kubelet.version };
-  const items = (await renderChart(source, root, helm)).filter(Boolean) as V1Deployment[];
+  const { objects } = await renderChart(source, root, helm);
+  const items = objects.map(({ object }) => object) as V1Deployment[];
   for (const pod of items.flatMap(({ spec }) => spec?.template?.spec ?? []))
     pod.containers = pod.containers.filter(({ name }) => name !== 'csi-resizer');
   writeFileSync(path, JSON.stringify({ kind: 'List', items }));

@@ -6,12 +6,21 @@ import type { Operation } from '../frame/operation.ts';
 /** Applies what a zone begins with, in the order of its file, and waits until each part of it is ready. */
 export async function applyInitialResources(operation: Operation, plan: ZonePlan): Promise<void> {
   const { zone, bucket, resources = [] } = plan;
-  for (const { name, digest } of resources) {
-    const body = async () => {
+  for (const { name, digest, stages } of resources) {
+    const until = { what: `${name} to be ready`, giveUpMs: 20 * MINUTE, progressMs: 5 * MINUTE, zone };
+    const byReference = async (count: number) => {
+      for (let stage = 0; stage < count; stage++) {
+        const ref = { bucket, digest, stage };
+        const { awaited } = await operation.act('resources.apply', ref, `applying ${name}`, zone);
+        if (awaited > 0) await operation.waitFor('resources.ready', ref, until);
+      }
+    };
+    // For a border of 0.2.0, and in the histories of that release: the objects travel in payloads.
+    const inline = async () => {
       const objects = await applied(operation, { zone, bucket, name, digest });
-      const until = { what: `${name} to be ready`, giveUpMs: 20 * MINUTE, progressMs: 5 * MINUTE, zone };
       if (objects.length > 0) await operation.waitFor('objects.ready', { objects }, until);
     };
+    const body = stages === undefined ? inline : () => byReference(stages);
     await operation.asStep(`resources/${name}`, body, `applying ${name}`);
   }
 }

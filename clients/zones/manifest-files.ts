@@ -1,0 +1,169 @@
+/** Finds the Kubernetes objects in files, folders and URLs, as `kubectl apply -f` does. */
+import { glob, readdir, readFile, stat } from 'node:fs/promises';
+import { basename, join, relative, resolve } from 'node:path';
+import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
+import { parse } from '../../domain/parse.ts';
+import { together } from '../../domain/together.ts';
+import {
+  MAX_RENDERED_BYTES,
+  objectSchema,
+  type KubernetesObject,
+} from '../../domain/zone/initial-resources.ts';
+import { decodeManifest, isRecord, parseManifests } from './manifest-text.ts';
+
+export interface FoundObject {
+  readonly object: KubernetesObject;
+  /** For messages: `roles.yaml, line 12, item 2`. */
+  readonly origin: string;
+}
+
+/**
+ * @param folder that of the zone file
+ * @throws {InvalidInput} naming each file and object that cannot be read
+ */
+export async function readManifests(path: string, folder: string): Promise<FoundObject[]> {
+  const isUrl = /^https?:\/\//.test(path);
+  const files = isUrl ? [path] : await filesAt(path, folder);
+  const reads = files.map((file) => async () => {
+    const name = isUrl ? file : relative(folder, file);
+    const bytes = await (isUrl ? download(file) : readBytes(file)).catch((cause: Error) => {
+      const expected = `a manifest that can be read: ${cause.message}`;
+      throw new InvalidInput(name, [{ path: 'path', value: name, expected }], { cause });
+    });
+    const documents = parseManifests(decodeManifest(bytes), name);
+    return objectsIn(
+      documents.map(({ value, line }) => ({ value: withoutNulls(value), origin: `${name}, line ${line}` })),
+    );
+  });
+  const kustomization = files.find((file) => /^kustomization\.ya?ml$/.test(basename(file)));
+  if (kustomization === undefined) return (await together(path, reads)).flat();
+  const expected = 'manifests: write the output of "kubectl kustomize" to a file, and name that file';
+  throw new InvalidInput(path, [{ path: 'path', value: relative(folder, kustomization), expected }]);
+}
+
+/** To `kubectl apply` a null field is an absent one. The API server would read a null label or ConfigMap entry as empty text. */
+function withoutNulls(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutNulls);
+  if (!isRecord(value)) return value;
+  const entries = Object.entries(value).filter(([, item]) => item !== null);
+  return Object.fromEntries(entries.map(([key, item]) => [key, withoutNulls(item)]));
+}
+
+/** A file whatever its name is, or the manifests directly in a folder. A path that does not exist is tried as a pattern. */
+async function filesAt(path: string, folder: string): Promise<string[]> {
+  const exists = await stat(resolve(folder, path)).then(Boolean, () => false);
+  const matches = exists ? [path] : [];
+  if (!exists) for await (const match of glob(path, { cwd: folder })) matches.push(match);
+  if (matches.length === 0) {
+    const issue = { path: 'path', value: resolve(folder, path), expected: 'a file or a folder that exists' };
+    throw new InvalidInput(path, [issue]);
+  }
+  const files: string[] = [];
+  for (const match of matches.toSorted(byBytes).map((each) => resolve(folder, each))) {
+    if (!(await isFolder(match))) {
+      files.push(match);
+      continue;
+    }
+    const names = (await readdir(match)).filter((name) => /\.(ya?ml|json)$/.test(name));
+    for (const file of names.toSorted(byBytes).map((name) => join(match, name)))
+      if (!(await isFolder(file))) files.push(file);
+  }
+  return files;
+}
+
+const isFolder = (path: string): Promise<boolean> =>
+  stat(path).then(
+    (found) => found.isDirectory(),
+    () => false,
+  );
+
+const byBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
+
+const TOO_LARGE = `it is larger than ${MAX_RENDERED_BYTES / 2 ** 20} MiB`;
+
+async function readBytes(file: string): Promise<Uint8Array> {
+  const found = await stat(file);
+  if (!found.isFile()) throw new Error('it is not a regular file');
+  if (found.size > MAX_RENDERED_BYTES) throw new Error(TOO_LARGE);
+  return readFile(file);
+}
+
+async function download(url: string): Promise<Uint8Array> {
+  const answer = await fetch(url, { signal: AbortSignal.timeout(120_000) });
+  if (!answer.ok) throw new Error(`the server answered ${answer.status} ${answer.statusText}`);
+  const chunks: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of (answer.body ?? []) as AsyncIterable<Uint8Array>) {
+    length += chunk.length;
+    if (length > MAX_RENDERED_BYTES) throw new Error(TOO_LARGE);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+export interface FoundValue {
+  readonly value: unknown;
+  readonly origin: string;
+}
+
+/**
+ * The objects in some documents, with lists replaced by their items.
+ *
+ * @param nameFor makes a name from `generateName`, which Helm accepts and `kubectl apply` does not
+ * @throws {InvalidInput} naming each document or item that is no object
+ */
+export function objectsIn(
+  documents: readonly FoundValue[],
+  nameFor?: (prefix: string) => string,
+): FoundObject[] {
+  const issues: InputIssue[] = [];
+  const objects = documents.flatMap(itemsOf).flatMap(({ value, origin }): FoundObject[] => {
+    if (!isRecord(value)) {
+      // Not the value itself, which may be a stray secret.
+      const found = Array.isArray(value) ? 'a list' : `a ${typeof value}`;
+      issues.push({ path: origin, value: found, expected: 'an object with apiVersion, kind and metadata' });
+      return [];
+    }
+    const metadata = metadataOf(value['metadata'], nameFor);
+    try {
+      return [{ object: parse(objectSchema, { ...value, metadata }, origin), origin }];
+    } catch (error) {
+      if (!(error instanceof InvalidInput)) throw error;
+      const label = [value['kind'], metadata?.['name']].filter((part) => typeof part === 'string').join(' ');
+      const where = label === '' ? origin : `${origin} (${label})`;
+      issues.push(...error.issues.map((issue) => ({ ...issue, path: `${where}: ${issue.path}` })));
+      return [];
+    }
+  });
+  if (issues.length > 0) throw new InvalidInput('manifests', issues);
+  return objects;
+}
+
+/** The items of `List`, `RoleList` and the like, at any depth. The API server leaves out the kind of an item in a typed list. */
+function itemsOf({ value, origin }: FoundValue): FoundValue[] {
+  if (!isRecord(value)) return [{ value, origin }];
+  const { apiVersion, kind, metadata, items } = value;
+  const hasName = isRecord(metadata) && metadata['name'] !== undefined;
+  const isList =
+    typeof kind === 'string' && kind.endsWith('List') && (Array.isArray(items) || (!items && !hasName));
+  if (!isList) return [{ value, origin }];
+  return ((items || []) as unknown[]).flatMap((item, at) => {
+    const isBare = isRecord(item) && !item['kind'] && !item['apiVersion'] && kind !== 'List';
+    const typed = isBare ? { ...item, apiVersion, kind: kind.slice(0, -'List'.length) } : item;
+    return itemsOf({ value: typed, origin: `${origin}, item ${at + 1}` });
+  });
+}
+
+/** Without what another cluster's API server wrote into an exported object: creating ignores it, server-side apply refuses it. */
+function metadataOf(
+  given: unknown,
+  nameFor?: (prefix: string) => string,
+): Record<string, unknown> | undefined {
+  if (!isRecord(given)) return undefined;
+  const metadata = { ...given };
+  for (const field of ['uid', 'resourceVersion', 'managedFields']) delete metadata[field];
+  if (metadata['namespace'] === '' || metadata['namespace'] === null) delete metadata['namespace'];
+  const { name, generateName } = metadata;
+  if (!name && typeof generateName === 'string' && nameFor) metadata['name'] = nameFor(generateName);
+  return metadata;
+}
