@@ -5,9 +5,9 @@
  */
 import { workerRole } from './account-names.ts';
 import { ec2Principal, partitionOf } from './partitions.ts';
-import { POLICY_HOSTS, WORKER_ROLES, type PolicyHost } from './policy-hosts.ts';
+import { POLICY_HOSTS, WORKER_ROLES } from './policy-hosts.ts';
 import { SEALING_KEY } from './store-keys.ts';
-import { workerPolicy, type PolicyPlace } from './worker-policies.ts';
+import { managedPolicies, type PolicyPlace } from './worker-policies.ts';
 
 /** One for each account: names of policies and roles are the account's, whatever the region. */
 export const STACK = 'zonewright';
@@ -123,37 +123,38 @@ const hostedZone = ({ domain }: AccountSpec): Record<string, StackResource> => (
 });
 
 /** `zone-proxy` is `ZoneProxy`: names within a template are letters and digits. */
-const logicalName = (host: PolicyHost): string =>
-  host.replace(/(^|-)(\w)/g, (_, _dash, letter: string) => letter.toUpperCase());
+const logicalName = (name: string): string =>
+  name.replace(/(^|-)(\w)/g, (_, _dash, letter: string) => letter.toUpperCase());
 
 const policies = (spec: AccountSpec): Record<string, StackResource> =>
   Object.fromEntries(
-    POLICY_HOSTS.map((host): [string, StackResource] => [
-      `${logicalName(host)}Policy`,
-      {
-        Type: 'AWS::IAM::ManagedPolicy',
-        Properties: {
-          ...{ ManagedPolicyName: host, Path: '/zonewright/' },
-          PolicyDocument: workerPolicy(host, spec),
+    POLICY_HOSTS.flatMap((host) => Object.entries(managedPolicies(host, spec))).map(
+      ([name, PolicyDocument]): [string, StackResource] => [
+        `${logicalName(name)}Policy`,
+        {
+          Type: 'AWS::IAM::ManagedPolicy',
+          Properties: { ManagedPolicyName: name, Path: '/zonewright/', PolicyDocument },
         },
-      },
-    ]),
+      ],
+    ),
   );
 
-const roles = ({ region }: AccountSpec): Record<string, StackResource> =>
+const roles = (spec: AccountSpec): Record<string, StackResource> =>
   Object.fromEntries(
     WORKER_ROLES.flatMap((host): [string, StackResource][] => {
       const name = logicalName(host);
       const trust = (Principal: object) => ({ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' });
       const others = trust({ AWS: { Ref: TRUSTED } });
       const Statement = [
-        trust({ Service: ec2Principal(region) }),
+        trust({ Service: ec2Principal(spec.region) }),
         { 'Fn::If': ['OthersAreTrusted', others, { Ref: 'AWS::NoValue' }] },
       ];
       const Properties = {
         RoleName: workerRole(host),
         AssumeRolePolicyDocument: { Version: '2012-10-17', Statement },
-        ManagedPolicyArns: [{ Ref: `${name}Policy` }],
+        ManagedPolicyArns: Object.keys(managedPolicies(host, spec)).map((policy) => ({
+          Ref: `${logicalName(policy)}Policy`,
+        })),
       };
       const profile = { InstanceProfileName: workerRole(host), Roles: [{ Ref: `${name}Role` }] };
       return [

@@ -28,14 +28,12 @@ const to =
 /** Actions that AWS knows no resource for. */
 const ANYWHERE = (): Reach => ({ Resource: ['*'] });
 
+// An action applies only to resources of its own types, so actions share statements: a managed policy has little room.
 const ROLES = to(arn('iam', ':ACCOUNT:role/zonewright/*'));
-export const MACHINERY = to(
-  arn('ec2', 'REGION:ACCOUNT:*/*'),
-  arn('ec2', 'REGION::image/*'),
-  arn('ec2', 'REGION::snapshot/*'),
-);
+/** ARNs of images and snapshots have no account. */
+export const MACHINERY = to(arn('ec2', 'REGION:ACCOUNT:*/*'), arn('ec2', 'REGION::*/*'));
 const HOSTED = to(arn('route53', '::hostedzone/*'));
-const CHECKS = to(arn('route53', '::healthcheck/*'));
+const ROUTE53 = to(...['hostedzone', 'healthcheck', 'change'].map((type) => arn('route53', `::${type}/*`)));
 const RECORD_TYPES = 'route53:ChangeResourceRecordSetsRecordTypes';
 const KEYS = to(arn('kms', 'REGION:ACCOUNT:key/*'));
 
@@ -49,9 +47,10 @@ const RULES: readonly Rule[] = [
   [/^s3:/, (place, host) => below(place, FOLDERS[host])],
   [/^iam:(ListRoles|ListInstanceProfiles)$/, ANYWHERE],
   // IAM knows no path of what is not there yet, and denies it to whoever may only look below one.
-  [/^iam:GetInstanceProfile$/, to(arn('iam', ':ACCOUNT:instance-profile/*'))],
-  [/^iam:(GetRole|GetRolePolicy|ListRoleTags)$/, to(arn('iam', ':ACCOUNT:role/*'))],
-  [/^iam:.*InstanceProfile/, to(arn('iam', ':ACCOUNT:instance-profile/zonewright/*'))],
+  [
+    /^iam:(GetInstanceProfile|GetRole|GetRolePolicy|ListRoleTags)$/,
+    to(arn('iam', ':ACCOUNT:role/*'), arn('iam', ':ACCOUNT:instance-profile/*')),
+  ],
   [
     /^iam:PassRole$/,
     (place) => ({
@@ -67,7 +66,10 @@ const RULES: readonly Rule[] = [
     }),
   ],
   [/^iam:CreateServiceLinkedRole$/, to(arn('iam', ':ACCOUNT:role/aws-service-role/elasticloadbalancing.*'))],
-  [/^iam:/, ROLES],
+  [
+    /^iam:/,
+    to(arn('iam', ':ACCOUNT:role/zonewright/*'), arn('iam', ':ACCOUNT:instance-profile/zonewright/*')),
+  ],
   [/^elasticloadbalancing:Describe|^ec2:GetSubnetCidrReservations/, ANYWHERE],
   [/^elasticloadbalancing:/, to(arn('elasticloadbalancing', `REGION:ACCOUNT:*/${BALANCER_PREFIX}*`))],
   [/^ec2:Describe/, ANYWHERE],
@@ -80,21 +82,15 @@ const RULES: readonly Rule[] = [
     }),
   ],
   [/^ec2:/, MACHINERY],
-  [/^route53:GetChange$/, to(arn('route53', '::change/*'))],
   [/^route53:(Create|List(?!ResourceRecordSets|TagsForResource))/, ANYWHERE],
   [
     /^route53:ChangeResourceRecordSets$/,
-    (place, host) => ({
-      ...HOSTED(place),
-      ...(host === 'zone' ? { Condition: { 'ForAllValues:StringEquals': { [RECORD_TYPES]: ['TXT'] } } } : {}),
-    }),
+    (place, host) =>
+      host === 'zone'
+        ? { ...HOSTED(place), Condition: { 'ForAllValues:StringEquals': { [RECORD_TYPES]: ['TXT'] } } }
+        : ROUTE53(place),
   ],
-  [/^route53:DeleteHealthCheck$/, CHECKS],
-  [
-    /^route53:(ListTags|ChangeTags)ForResource$/,
-    to(arn('route53', '::hostedzone/*'), arn('route53', '::healthcheck/*')),
-  ],
-  [/^route53:/, HOSTED],
+  [/^route53:/, ROUTE53],
   // Registries of other accounts as well; a role names those that its zone may run images of.
   [/^ecr:GetAuthorizationToken$/, ANYWHERE],
   [/^ecr:/, to(arn('ecr', '*:*:repository/*'))],

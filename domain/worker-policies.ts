@@ -5,6 +5,7 @@ import { ALSO } from './policy-needs.ts';
 import { MACHINERY, reachOf, type PolicyPlace, type Reach } from './policy-reach.ts';
 import { kinds, PKI_KINDS, resources, type Kind, ZONE_KINDS } from './resources/index.ts';
 import { storeKeys } from './store-keys.ts';
+import { volumeKeys } from './volume-keys.ts';
 import { CLOUD_ROLES, cloudStatements } from './zone/cloud-roles.ts';
 
 export type { PolicyPlace } from './policy-reach.ts';
@@ -36,9 +37,27 @@ export function workerPolicy(host: PolicyHost, place: PolicyPlace): Policy {
       ...allowed,
       storeKeys(place),
       ...(host === 'zone' ? [...cloudStatements(CLOUD_ROLES, place), neverByMachines(place)] : []),
-      ...(host === 'aws' ? [tagsAtCreation(place)] : []),
+      ...(host === 'aws' ? [tagsAtCreation(place), volumeKeys(place)] : []),
     ],
   };
+}
+
+/** IAM's limit for a managed policy, in characters without white space. */
+const MANAGED_POLICY_LIMIT = 6_144;
+
+/** A host's policy as managed policies, by name: `aws`, and `aws-2` for the statements that do not fit into it. */
+export function managedPolicies(host: PolicyHost, place: PolicyPlace): Record<string, Policy> {
+  const { Version, Statement } = workerPolicy(host, place);
+  const parts: PolicyStatement[][] = [];
+  for (const statement of Statement) {
+    const last = parts.at(-1);
+    if (last && JSON.stringify({ Version, Statement: [...last, statement] }).length <= MANAGED_POLICY_LIMIT)
+      last.push(statement);
+    else parts.push([statement]);
+  }
+  return Object.fromEntries(
+    parts.map((part, index) => [index === 0 ? host : `${host}-${index + 1}`, { Version, Statement: part }]),
+  );
 }
 
 const hostOf = (kind: Kind): PolicyHost | undefined => {

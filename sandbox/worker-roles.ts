@@ -8,7 +8,7 @@ import {
 } from '@aws-sdk/client-iam';
 import { ec2Principal } from '../domain/partitions.ts';
 import { POLICY_HOSTS, WORKER_ROLES, type WorkerRole } from '../domain/policy-hosts.ts';
-import { workerPolicy, type PolicyPlace } from '../domain/worker-policies.ts';
+import { managedPolicies, type PolicyPlace } from '../domain/worker-policies.ts';
 import { adminArn } from './aws/identity.ts';
 import type { SandboxState } from './state.ts';
 
@@ -38,13 +38,13 @@ export async function createWorkerRoles(
   const AssumeRolePolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
   try {
     for (const host of POLICY_HOSTS) {
-      const PolicyDocument = JSON.stringify(workerPolicy(host, place));
-      const policy = { Path: '/zonewright/', PolicyName: host, PolicyDocument };
-      const { Policy } = await iam.send(new CreatePolicyCommand(policy));
-      if (host === 'zone') continue;
-      const RoleName = roleName(host);
-      await iam.send(new CreateRoleCommand({ RoleName, AssumeRolePolicyDocument }));
-      await iam.send(new AttachRolePolicyCommand({ RoleName, PolicyArn: Policy?.Arn }));
+      const RoleName = host === 'zone' ? undefined : roleName(host);
+      if (RoleName) await iam.send(new CreateRoleCommand({ RoleName, AssumeRolePolicyDocument }));
+      for (const [PolicyName, document] of Object.entries(managedPolicies(host, place))) {
+        const policy = { Path: '/zonewright/', PolicyName, PolicyDocument: JSON.stringify(document) };
+        const { Policy } = await iam.send(new CreatePolicyCommand(policy));
+        if (RoleName) await iam.send(new AttachRolePolicyCommand({ RoleName, PolicyArn: Policy?.Arn }));
+      }
     }
   } finally {
     iam.destroy();

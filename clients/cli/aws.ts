@@ -31,18 +31,17 @@ async function policy(output: Output, { host }: { readonly host?: PolicyHost }):
   const { GetCallerIdentityCommand } = await import('@aws-sdk/client-sts');
   const { withAws } = await import('../../connections/aws.ts');
   const { loadContext } = await import('../../connections/contexts.ts');
-  const { workerPolicy } = await import('../../domain/worker-policies.ts');
+  const { managedPolicies } = await import('../../domain/worker-policies.ts');
   const context = loadContext();
   const { Account: accountId = '' } = await withAws(context, ({ sts }) =>
     sts.send(new GetCallerIdentityCommand({})),
   );
   const place = { region: context.aws.region, accountId, bucket: context.store.bucket };
   const policies = Object.fromEntries(
-    POLICY_HOSTS.filter((one) => host === undefined || one === host).map((one) => [
-      one,
-      workerPolicy(one, place),
-    ]),
+    POLICY_HOSTS.filter((one) => host === undefined || one === host).flatMap((one) =>
+      Object.entries(managedPolicies(one, place)),
+    ),
   );
-  const shown = host === undefined ? policies : policies[host];
+  const shown = host === undefined || Object.keys(policies).length > 1 ? policies : policies[host];
   output.result({ format: 'policies/1', policies }, JSON.stringify(shown, null, 2));
 }

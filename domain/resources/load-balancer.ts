@@ -37,9 +37,11 @@ export const loadBalancer = resource({
   /** `id` is its ARN. */
   ref: z.object({ id: z.string(), dnsName: z.string(), hostedZoneId: z.string() }),
   identity: 'name',
-  // The first one of an account needs the last two.
   actions: [
     ...OF_BALANCERS.map((action) => `elasticloadbalancing:${action}`),
+    // Some accounts require this for a load balancer with a security group.
+    'ec2:GetSecurityGroupsForVpc',
+    // The first load balancer of an account needs these two.
     'ec2:DescribeAccountAttributes',
     'iam:CreateServiceLinkedRole',
   ],

@@ -3,6 +3,7 @@
  * nothing that the zone is made of.
  */
 import { partitionOf } from '../partitions.ts';
+import { volumeKeys } from '../volume-keys.ts';
 
 interface Statement {
   readonly Effect: 'Allow';
@@ -27,6 +28,8 @@ const ACTIONS: Readonly<Record<CloudRole, Record<'reads' | 'makes' | 'owns' | 'u
     reads: [
       ...ec2('DescribeInstances', 'DescribeAvailabilityZones', 'DescribeRegions', 'DescribeInstanceTopology'),
       ...ec2('DescribeRouteTables', 'DescribeSecurityGroups', 'DescribeSubnets', 'DescribeVpcs'),
+      // Elastic Load Balancing calls these as the caller of CreateLoadBalancer.
+      ...ec2('DescribeAccountAttributes', 'DescribeAddresses', 'DescribeInternetGateways'),
       ...elb('DescribeLoadBalancers', 'DescribeLoadBalancerAttributes', 'DescribeListeners'),
       ...elb('DescribeTargetGroups', 'DescribeTargetGroupAttributes', 'DescribeTargetHealth'),
     ],
@@ -85,5 +88,14 @@ export function cloudStatements(
     // Never of what is there: whatever they could tag would be theirs.
     allow(ec2('CreateTags'), { Null: { 'ec2:CreateAction': ['false'] } }),
     allow(elb('AddTags'), { Null: { 'elasticloadbalancing:CreateAction': ['false'] } }),
+    ...(roles.includes('cloud-controller') ? [serviceLinkedRole(region, accountId)] : []),
+    ...(roles.includes('ebs-csi') ? [volumeKeys({ region })] : []),
   ];
 }
+
+/** The first load balancer of an account creates this role. */
+const serviceLinkedRole = (region: string, accountId: string): Statement => ({
+  Effect: 'Allow',
+  Action: ['iam:CreateServiceLinkedRole'],
+  Resource: [`arn:${partitionOf(region)}:iam::${accountId}:role/aws-service-role/elasticloadbalancing.*`],
+});

@@ -21,7 +21,7 @@ const TOUCHED: Readonly<Record<string, readonly string[]>> = {
 
 export async function ec2Needs(call: Call, account: Account): Promise<Need[]> {
   const action = `ec2:${call.action}`;
-  if (call.action.startsWith('Describe')) return [{ action, resource: '*' }];
+  if (/^(Describe|GetEbs)/.test(call.action)) return [{ action, resource: '*' }];
   const named = [...call.params.values()].flatMap((value) => {
     const kind = kindOfId(value);
     return kind === undefined ? [] : arnOf(account, kind.resourceType, value);
@@ -32,8 +32,29 @@ export async function ec2Needs(call: Call, account: Account): Promise<Need[]> {
   return [
     ...(resources.length === 0 ? ['*'] : resources).map((resource) => ({ action, resource, context })),
     ...tagged(call, account),
+    ...volumeKeyNeeds(call, account),
     ...(call.action === 'RunInstances' ? await passedRole(call, account) : []),
   ];
+}
+
+/**
+ * EC2 uses a volume's KMS key as the caller. AWS accepts the call and fails the volume or instance seconds later; the sandbox
+ * refuses the call. https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html
+ */
+function volumeKeyNeeds({ params }: Call, { region, accountId }: Account): Need[] {
+  const actions = [
+    'CreateGrant',
+    'Decrypt',
+    'DescribeKey',
+    'GenerateDataKeyWithoutPlaintext',
+    'ReEncryptFrom',
+    'ReEncryptTo',
+  ];
+  const context = { 'kms:ViaService': `ec2.${region}.amazonaws.com`, 'kms:GrantIsForAWSResource': 'true' };
+  return [...params]
+    .filter(([name]) => /(^|\.Ebs\.)KmsKeyId$/.test(name))
+    .map(([, key]) => (key.includes(':key/') ? key : `arn:aws:kms:${region}:${accountId}:key/*`))
+    .flatMap((resource) => actions.map((action) => ({ action: `kms:${action}`, resource, context })));
 }
 
 function touchedBy(action: string): readonly string[] {

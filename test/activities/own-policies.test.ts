@@ -1,12 +1,18 @@
 /** All of a zone but what its machines ask for is made and unmade by workers that may do what their policies say, and no more. */
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as EC2 from '@aws-sdk/client-ec2';
+import {
+  CreateLoadBalancerCommand,
+  CreateTargetGroupCommand,
+} from '@aws-sdk/client-elastic-load-balancing-v2';
+import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { AssumeRoleCommand, GetCallerIdentityCommand } from '@aws-sdk/client-sts';
 import { connect, type Clients } from '../../activities/cloud/clients.ts';
 import { isNotFound } from '../../activities/cloud/cloud-errors.ts';
+import { roleEffect } from '../../activities/effects/role.ts';
 import { vpcEffect } from '../../activities/effects/vpc.ts';
 import type { EffectInput } from '../../activities/frame/effect-types.ts';
 import { createAwsEffects, createPkiEffects } from '../../activities/index.ts';
@@ -15,6 +21,7 @@ import type { WorkerRole } from '../../domain/policy-hosts.ts';
 import { layersOf, resolveOutputs } from '../../domain/plan.ts';
 import { boundaryArn, workerRole } from '../../domain/account-names.ts';
 import { workerPolicy } from '../../domain/worker-policies.ts';
+import { CLOUD_ROLES, cloudStatements, clusterTag } from '../../domain/zone/cloud-roles.ts';
 import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
 import { ACCOUNT, ADMIN, REGION, instanceCredentials, refusal, until } from '../sandbox/aws-front.ts';
@@ -181,4 +188,71 @@ test('an instance without our tags is refused while it runs, and is gone once it
   assert.equal(await refusal(ec2.send(terminate())), 'UnauthorizedOperation');
   await admin.send(terminate());
   await until(async () => (await refusal(ec2.send(terminate()))) === 'InvalidInstanceID.NotFound', 20_000);
+});
+
+suite('AWS calls other services as the caller', () => {
+  const ofCluster = [{ Key: clusterTag(domain), Value: 'owned' }];
+  let controller: Clients;
+  let VpcId: string | undefined;
+  let SubnetId: string;
+  let KmsKeyId: string | undefined;
+
+  before(async () => {
+    const { ec2, kms } = cloud.clients;
+    VpcId = (await ec2.send(new EC2.CreateVpcCommand({ CidrBlock: '10.8.0.0/16' }))).Vpc?.VpcId;
+    const { Subnet } = await ec2.send(new EC2.CreateSubnetCommand({ VpcId, CidrBlock: '10.8.0.0/24' }));
+    SubnetId = Subnet?.SubnetId ?? '';
+    const { InternetGateway } = await ec2.send(new EC2.CreateInternetGatewayCommand({}));
+    const GatewayId = InternetGateway?.InternetGatewayId;
+    await ec2.send(new EC2.AttachInternetGatewayCommand({ VpcId, InternetGatewayId: GatewayId }));
+    const RouteTableId = (await ec2.send(new EC2.CreateRouteTableCommand({ VpcId }))).RouteTable
+      ?.RouteTableId;
+    await ec2.send(
+      new EC2.CreateRouteCommand({ RouteTableId, GatewayId, DestinationCidrBlock: '0.0.0.0/0' }),
+    );
+    await ec2.send(new EC2.AssociateRouteTableCommand({ RouteTableId, SubnetId }));
+    KmsKeyId = (await kms.send(new CreateKeyCommand({}))).KeyMetadata?.Arn;
+    const plan = { roleName: 'controllers', statements: cloudStatements(CLOUD_ROLES, place, domain) };
+    await effectRunner('role', roleEffect(cloud.clients, { permissionsBoundary: boundaryArn(place) })).create(
+      { owner: someOwner(), plan },
+    );
+    const credentials = instanceCredentials(cloud.front, plan.roleName);
+    controller = connect({ ...cloud.aws, credentials, requestTimeoutMs: 60_000 });
+  });
+  after(() => {
+    for (const client of Object.values(controller)) client.destroy();
+  });
+
+  test('the cloud controller creates the first load balancer of an account', async () => {
+    const balancer = { Name: 'k8s', Type: 'network' as const, Subnets: [SubnetId], Tags: ofCluster };
+    assert.equal(await refusal(controller.elb.send(new CreateLoadBalancerCommand(balancer))), 'no error');
+    const group = { Name: 'k8s', VpcId, Protocol: 'TCP' as const, Port: 80, Tags: ofCluster };
+    assert.equal(await refusal(controller.elb.send(new CreateTargetGroupCommand(group))), 'no error');
+  });
+
+  test('the aws worker creates a load balancer with a security group', async () => {
+    const { elb } = workers.aws ?? assert.fail();
+    const group = new EC2.CreateSecurityGroupCommand({ VpcId, GroupName: 'api', Description: 'api' });
+    const { GroupId = '' } = await cloud.clients.ec2.send(group);
+    const balancer = {
+      Name: 'zw-api',
+      Type: 'network' as const,
+      Subnets: [SubnetId],
+      SecurityGroups: [GroupId],
+    };
+    assert.equal(await refusal(elb.send(new CreateLoadBalancerCommand(balancer))), 'no error');
+  });
+
+  test('the aws worker and the EBS driver create volumes with a customer managed key', async () => {
+    for (const { ec2 } of [workers.aws ?? assert.fail(), controller]) {
+      const command = new EC2.CreateVolumeCommand({
+        AvailabilityZone: cloud.zoneA,
+        Size: 8,
+        Encrypted: true,
+        KmsKeyId,
+        TagSpecifications: [{ ResourceType: 'volume', Tags: ofCluster }],
+      });
+      assert.equal(await refusal(ec2.send(command)), 'no error');
+    }
+  });
 });

@@ -4,8 +4,10 @@ import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { POLICY_HOSTS, type PolicyHost } from '../../domain/policy-hosts.ts';
 import { boundaryArn } from '../../domain/account-names.ts';
-import { workerPolicy, type PolicyStatement } from '../../domain/worker-policies.ts';
+import { accountStack } from '../../domain/account-stack.ts';
+import { workerPolicy, type Policy, type PolicyStatement } from '../../domain/worker-policies.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
+import reference from '../../sandbox/aws/iam-actions.json' with { type: 'json' };
 import { evaluate } from '../../sandbox/aws/policy.ts';
 import { planOf, zoneFacts } from './zone-fixtures.ts';
 
@@ -16,21 +18,14 @@ const LONGEST = 6_144;
 
 /** What the service authorization reference says of an action. */
 interface KnownAction {
-  readonly action: string;
   /** ARNs of what it must be allowed on; it knows none where it is allowed on everything. */
   readonly resources: readonly string[];
   /** Condition keys that it fills in, as far as policies of ours use them. */
   readonly conditions: readonly string[];
 }
 
-/** https://docs.aws.amazon.com/service-authorization/latest/reference/: a line for each action that workers call. */
-const KNOWN = new Map(
-  readFileSync(join(import.meta.dirname, '../iam-actions.jsonl'), 'utf8')
-    .trim()
-    .split('\n')
-    .map((line) => JSON.parse(line) as KnownAction)
-    .map((known) => [known.action, known]),
-);
+/** https://docs.aws.amazon.com/service-authorization/latest/reference/: an entry for each action that workers call. */
+const KNOWN = new Map<string, KnownAction>(Object.entries(reference));
 
 /** Whether a pattern takes any of the ARNs that another stands for: where both begin the same. */
 const meets = (pattern: string, arn: string): boolean => {
@@ -45,7 +40,7 @@ function faultsOf({ Action, Resource, Condition = {} }: PolicyStatement): string
   const keys = Object.values(Condition).flatMap((block) => Object.keys(block));
   return Action.flatMap((action) => {
     const known = KNOWN.get(action);
-    if (known === undefined) return [`${action}: no such action in iam-actions.jsonl`];
+    if (known === undefined) return [`${action}: no such action in iam-actions.json`];
     const { resources, conditions } = known;
     if ((resources.length === 0) !== Resource.includes('*')) return [`${action}: on ${Resource.join()}`];
     const unmet = resources.filter((arn) => !Resource.some((pattern) => meets(pattern, arn)));
@@ -63,6 +58,51 @@ suite('the policy of each host', () => {
       assert.ok(JSON.stringify(policy).length <= LONGEST);
       assert.deepEqual(policy.Statement.flatMap(faultsOf), []);
     });
+});
+
+suite('with the longest names, each managed policy fits and a role gets all of its statements', () => {
+  const regions = [
+    'ap-southeast-7',
+    'cn-northwest-1',
+    'eusc-de-east-1',
+    'us-gov-west-1',
+    'us-iso-east-1',
+    'us-isob-east-1',
+    'eu-isoe-west-1',
+    'us-isof-south-1',
+  ];
+  for (const region of regions)
+    test(region, () => {
+      const longest = { ...place, region, bucket: 'b'.repeat(63) };
+      const { Resources } = accountStack({ ...longest, domain: 'prod.example.com', present: [] });
+      const documentOf = (name: string) => Resources[name]?.Properties['PolicyDocument'] as Policy;
+      for (const [name, { Type }] of Object.entries(Resources))
+        if (Type === 'AWS::IAM::ManagedPolicy')
+          assert.ok(JSON.stringify(documentOf(name)).length <= LONGEST, name);
+      const attached = Resources['AwsRole']?.Properties['ManagedPolicyArns'] as { Ref: string }[];
+      assert.deepEqual(
+        attached.flatMap(({ Ref }) => documentOf(Ref).Statement),
+        workerPolicy('aws', longest).Statement,
+      );
+      // A role has one permissions boundary, so that policy cannot be split.
+      assert.deepEqual(documentOf('ZonePolicy'), workerPolicy('zone', longest));
+    });
+});
+
+test('statements that do not fit go into a second policy of the same role', () => {
+  const tooLong = { ...place, bucket: 'b'.repeat(200) };
+  const { Resources } = accountStack({ ...tooLong, domain: 'prod.example.com', present: [] });
+  const parts = ['AwsPolicy', 'Aws2Policy'];
+  assert.deepEqual(
+    Resources['AwsRole']?.Properties['ManagedPolicyArns'],
+    parts.map((Ref) => ({ Ref })),
+  );
+  const documents = parts.map((name) => Resources[name]?.Properties['PolicyDocument'] as Policy);
+  assert.ok(documents.every((document) => JSON.stringify(document).length <= LONGEST));
+  assert.deepEqual(
+    documents.flatMap(({ Statement }) => Statement),
+    workerPolicy('aws', tooLong).Statement,
+  );
 });
 
 /** Calls whose action has another name. */
@@ -153,6 +193,14 @@ suite('workers may not', () => {
       false,
     ],
     ['open what authorities sealed', 'aws', 'kms:Decrypt', `arn:aws:kms:${account}:key/1`, {}, false],
+    [
+      'use a key for volumes except through EC2',
+      'aws',
+      'kms:CreateGrant',
+      `arn:aws:kms:${account}:key/1`,
+      {},
+      false,
+    ],
     ['launch a machine', 'pki', 'ec2:RunInstances', `arn:aws:ec2:${account}:instance/*`, {}, false],
   ] as const satisfies readonly (readonly [
     string,

@@ -1,0 +1,21 @@
+import { partitionOf } from './partitions.ts';
+
+/** What EC2 asks of KMS as the caller: https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html */
+export const VOLUME_KEY_ACTIONS: readonly string[] = [
+  'kms:CreateGrant',
+  'kms:Decrypt',
+  'kms:DescribeKey',
+  'kms:GenerateDataKeyWithoutPlaintext',
+  'kms:ReEncryptFrom',
+  'kms:ReEncryptTo',
+];
+
+/** Lets EC2 use a volume's `kmsKey`, or the account's default EBS key, for the caller. It allows no direct call to KMS. */
+export function volumeKeys({ region }: { readonly region: string }) {
+  return {
+    Effect: 'Allow' as const,
+    Action: [...VOLUME_KEY_ACTIONS],
+    Resource: [`arn:${partitionOf(region)}:kms:${region}:*:key/*`],
+    Condition: { StringLike: { 'kms:ViaService': [`ec2.${region}.*`] } },
+  };
+}
