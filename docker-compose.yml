@@ -156,11 +156,7 @@ services:
     secrets: [zone-proxy-certificate, zone-proxy-key]
     healthcheck:
       <<: *worker-health
-      test:
-        - CMD
-        - node
-        - --eval
-        - "require('node:net').connect(7234, '127.0.0.1').on('connect', () => process.exit(0)).on('error', () => process.exit(1))"
+      test: [CMD, node, workers/health.ts, zone-proxy]
 
   # Reads the store and images for its plans; whatever changes anything is done by the workers.
   slack:

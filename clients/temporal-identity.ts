@@ -1,6 +1,7 @@
 /** Whether machines of zones would trust what they reach Temporal by. */
 import { checkServerIdentity, connect, type TLSSocket } from 'node:tls';
 import { temporalFromMachines, type ZonewrightContext } from '../connections/contexts.ts';
+import { hostOf } from '../connections/served-certificate.ts';
 import { DAY } from '../domain/durations.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
 
@@ -61,9 +62,6 @@ export async function temporalIssues(
 /** An answer that is not trusted says more than none. */
 const isDistrusted = (answer: PromiseSettledResult<number>): boolean =>
   answer.status === 'rejected' && !/^E[A-Z]+$/.test((answer.reason as { code?: string }).code ?? 'ETIMEDOUT');
-
-const hostOf = (address: string): string =>
-  address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
 
 function daysLeft(address: string, name: string, ca: string | undefined, timeout: number): Promise<number> {
   const port = Number(address.slice(address.lastIndexOf(':') + 1));

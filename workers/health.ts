@@ -1,14 +1,18 @@
 /**
  * `node workers/health.ts <workflows|aws|pki>`: exit code 0 when a worker on this computer polls the queue,
- * 1 when none does. The health check of a worker's container.
+ * 1 when none does. With `zone-proxy`: 0 when the proxy on this computer serves a certificate that has not expired.
+ * The health check of a container.
  */
 import { hostname } from 'node:os';
 import { QUEUES } from '../domain/queues.ts';
 import { loadContext } from '../connections/contexts.ts';
 import { TASKS } from '../connections/pollers.ts';
+import { servedCertificate } from '../connections/served-certificate.ts';
 import { connectTemporal } from '../connections/temporal.ts';
 
 const RECENT_MS = 120_000;
+const HANDSHAKE_MS = 3_000;
+const PROXY = 'zone-proxy';
 
 /** A worker's default identity is `<pid>@<host>`. */
 async function isPolling(host: keyof typeof QUEUES): Promise<boolean> {
@@ -29,13 +33,24 @@ async function isPolling(host: keyof typeof QUEUES): Promise<boolean> {
   }
 }
 
+async function isProxyServing(): Promise<true> {
+  const { name, zoneProxy } = loadContext();
+  if (zoneProxy === undefined) throw new Error(`context "${name}" has no "zoneProxy"`);
+  const { valid_to: validTo } = await servedCertificate(zoneProxy.listen, HANDSHAKE_MS);
+  if (Date.parse(validTo) < Date.now())
+    throw new Error(`the zone proxy's certificate expired on ${validTo}: replace "${zoneProxy.certFile}"`);
+  return true;
+}
+
 const [host = ''] = process.argv.slice(2);
-if (!(host in QUEUES)) {
-  process.stderr.write(`error: cannot check "${host}": expected one of ${Object.keys(QUEUES).join(', ')}\n`);
+const known = [...Object.keys(QUEUES), PROXY];
+if (!known.includes(host)) {
+  process.stderr.write(`error: cannot check "${host}": expected one of ${known.join(', ')}\n`);
   process.exit(2);
 }
-const polling = await isPolling(host as keyof typeof QUEUES).catch((error: unknown) => {
+const check = host === PROXY ? isProxyServing() : isPolling(host as keyof typeof QUEUES);
+const healthy = await check.catch((error: unknown) => {
   process.stderr.write(`error: ${error instanceof Error ? error.message : String(error)}\n`);
   return false;
 });
-process.exitCode = polling ? 0 : 1;
+process.exitCode = healthy ? 0 : 1;

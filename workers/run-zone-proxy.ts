@@ -1,6 +1,6 @@
 import { S3Client } from '@aws-sdk/client-s3';
 import type { Client } from '@grpc/grpc-js';
-import { readFileSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadContext } from '../connections/contexts.ts';
 import { ClientError, EXIT } from '../connections/errors.ts';
@@ -8,6 +8,7 @@ import { connectionOf } from '../connections/roles.ts';
 import { connectionOptions, connectTemporal } from '../connections/temporal.ts';
 import { say } from './log.ts';
 import { AuthoritiesOfZones } from './zone-proxy/authorities.ts';
+import { readIdentity } from './zone-proxy/identity.ts';
 import { openZoneProxy } from './zone-proxy/server.ts';
 
 /** A new zone's border takes longer than this to boot. */
@@ -16,7 +17,7 @@ const REFRESH_MS = 10_000;
 /**
  * Runs the proxy through which the zones' Temporal workers reach Temporal: `zonewright zone-proxy` and
  * `node workers/zone-proxy.ts`. Its address, certificate and key are `zoneProxy` in the context (`ZONEWRIGHT_CONTEXT`). It reads
- * the zones' CA certificates, and none of their keys.
+ * the zones' CA certificates, and none of their keys. It reloads its own certificate when the files change.
  */
 export async function run(): Promise<never> {
   const context = loadContext();
@@ -30,34 +31,53 @@ export async function run(): Promise<never> {
     forcePathStyle: context.aws.endpoint !== undefined,
   });
   const authorities = new AuthoritiesOfZones(s3, store.bucket);
+  let identity = readIdentity(zoneProxy);
   const proxy = await openZoneProxy({
     listen: zoneProxy.listen,
-    identity: { certificate: readFileSync(zoneProxy.certFile), privateKey: readFileSync(zoneProxy.keyFile) },
+    identity,
     // Only the types hide it.
     temporal: (connection as unknown as { readonly client: Client }).client,
     namespace: temporal.namespace,
     apiKey: connectionOptions(context).apiKey,
   });
 
-  let lastError = '';
-  async function refresh(): Promise<void> {
-    try {
-      proxy.admit(await authorities.look());
-      lastError = '';
-    } catch (error) {
-      // Zones that are already known stay admitted.
-      const { message } = error as Error;
-      if (message !== lastError) {
-        say({ level: 'WARN', message: 'cannot read the authorities of zones', error: message });
-      }
-      lastError = message;
-    }
-  }
+  // After a failure the proxy goes on with the zones and the certificate that it has.
+  const tasks = [
+    warningOnce('cannot reload the certificate of the zone proxy', async () => {
+      const read = readIdentity(zoneProxy);
+      if (read.certificate.equals(identity.certificate)) return;
+      proxy.present(read);
+      identity = read;
+      const { validTo } = new X509Certificate(read.certificate);
+      say({ level: 'INFO', message: `zone proxy reloaded its certificate: valid until ${validTo}` });
+    }),
+    warningOnce('cannot read the authorities of zones', async () => proxy.admit(await authorities.look())),
+  ];
 
-  await refresh();
+  for (const task of tasks) await task();
   say({ level: 'INFO', message: `zone proxy ready: port ${proxy.port}` });
+  // Separate loops: a request to the zone store that hangs must not hold up a renewed certificate.
+  return Promise.race(tasks.map(repeat));
+}
+
+async function repeat(task: () => Promise<void>): Promise<never> {
   for (;;) {
     await sleep(REFRESH_MS);
-    await refresh();
+    await task();
   }
+}
+
+/** Wraps a task so that a failure is logged, once for as long as it stays the same. */
+function warningOnce(message: string, task: () => Promise<void>): () => Promise<void> {
+  let lastError = '';
+  return async () => {
+    try {
+      await task();
+      lastError = '';
+    } catch (cause) {
+      const error = (cause as Error).message;
+      if (error !== lastError) say({ level: 'WARN', message, error });
+      lastError = error;
+    }
+  };
 }

@@ -5,7 +5,7 @@ import protos from '@temporalio/proto';
 import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { NativeConnection, Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
-import { spawn, type ChildProcess } from 'node:child_process';
+import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,10 +21,14 @@ import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
 import { zoneQueue } from '../../domain/queues.ts';
+import { servedCertificate } from '../../connections/served-certificate.ts';
+import { TokenSecrets } from '../../workers/zone-proxy/identity.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { makeZoneProxyIdentity, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
+import { until } from '../system/until.ts';
 import { quieten } from '../workflows/frame.ts';
+import { proxyPair } from './zone-proxy-certificate.ts';
 
 const NAMESPACE = 'default';
 /** Temporal wants to know how long somebody waits for a task. */
@@ -48,6 +52,8 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
   let store: TestStore;
   let proxy: ChildProcess;
   let port = 0;
+  let said = '';
+  let context: ContextFile;
   const home = mkdtempSync(join(tmpdir(), 'zonewright-zone-proxy-'));
   const authorities = new Map<string, KeyPair>();
 
@@ -67,7 +73,7 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
     makeZoneProxyIdentity(home, '127.0.0.1');
     const { accessKeyId, secretAccessKey } = CREDENTIALS;
     const credentials = { accessKeyId, secretAccessKey };
-    const context: ContextFile = {
+    context = {
       temporal: { address: env.address, namespace: NAMESPACE },
       zoneProxy: { ...zoneProxyFiles(home), address: '127.0.0.1:1', listen: '127.0.0.1:0' },
       aws: { region: REGION, endpoint: store.endpoint, credentials },
@@ -80,7 +86,6 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
       env: { ...process.env, ZONEWRIGHT_HOME: home, ZONEWRIGHT_CONTEXT: 'prod' },
       stdio: ['ignore', 'ignore', 'pipe'],
     });
-    let said = '';
     const ended = once(proxy, 'exit');
     const ready = new Promise<void>((resolve) => {
       proxy.stderr?.on('data', (text: Buffer) => {
@@ -115,7 +120,7 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
     Connection.connect({ ...access(...who), connectTimeout: 5_000 });
 
   /** An operation that waits for one activity on the queue of a zone. */
-  async function asks(zone: string, workflowId: string): Promise<void> {
+  async function asks(zone: string, workflowId: string, heartbeatSeconds = 5): Promise<void> {
     const { workflowService: service } = env.client;
     // Of its own: the end of its activity is a task, too, which nobody takes.
     const taskQueue = { name: `operations-${workflowId}` };
@@ -132,7 +137,7 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
             ...{ activityId: '1', activityType: { name: 'look' }, taskQueue: { name: zoneQueue(zone) } },
             ...{
               scheduleToCloseTimeout: { seconds: 60 as never },
-              heartbeatTimeout: { seconds: 5 as never },
+              heartbeatTimeout: { seconds: heartbeatSeconds as never },
             },
           },
         },
@@ -205,4 +210,54 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
     await assert.rejects(asked, { code: 7 });
     await worker.close();
   });
+
+  function healthCheck(): { readonly status: number | null; readonly stderr: string } {
+    const zoneProxy = { ...context.zoneProxy, listen: `127.0.0.1:${port}` };
+    writeFileSync(join(home, 'contexts/health.yaml'), JSON.stringify({ ...context, zoneProxy }));
+    return spawnSync(process.execPath, [join(import.meta.dirname, '../../workers/health.ts'), 'zone-proxy'], {
+      env: { ...process.env, ZONEWRIGHT_HOME: home, ZONEWRIGHT_CONTEXT: 'health' },
+      encoding: 'utf8',
+    });
+  }
+
+  test('it reloads its certificate, a running activity still completes, and the health check notices expiry', async () => {
+    const { certFile, keyFile } = zoneProxyFiles(home);
+    const served = async (): Promise<string> =>
+      (await servedCertificate(`127.0.0.1:${port}`, 5_000)).fingerprint;
+    const first = await served();
+    assert.equal(healthCheck().status, 0);
+    const connection = await thief('zone03');
+
+    // Only the certificate has been replaced so far.
+    const expired = proxyPair(authorities.get('zone05')!, -1);
+    writeFileSync(certFile, expired.cert);
+    await until('a warning', 30, async () => said.includes('is not the key of'), 100);
+    assert.equal(await served(), first);
+
+    await asks('zone03', 'running', 50);
+    const request = { namespace: NAMESPACE, taskQueue: { name: zoneQueue('zone03') } };
+    const { taskToken } = await connection.withDeadline(soon(), () =>
+      connection.workflowService.pollActivityTaskQueue(request),
+    );
+    writeFileSync(keyFile, expired.key);
+    await until('the new certificate', 30, async () => (await served()) !== first, 200);
+    await connection.workflowService.respondActivityTaskCompleted({ namespace: NAMESPACE, taskToken });
+    await ended('running');
+    await connection.close();
+
+    const { status, stderr } = healthCheck();
+    assert.match(stderr, /the zone proxy's certificate expired on /);
+    assert.equal(status, 1);
+  });
+});
+
+test('a new key is accepted at once, seals tokens after a minute, and the old key stays accepted', (t) => {
+  t.mock.timers.enable({ apis: ['Date'] });
+  const identity = (key: string) => ({ certificate: Buffer.alloc(0), privateKey: Buffer.from(key) });
+  const secrets = new TokenSecrets(identity('old'));
+  const [old, renewed] = [secrets.current, new TokenSecrets(identity('new')).current];
+  secrets.add(identity('new'));
+  assert.deepEqual([secrets.current, secrets.accepted], [old, [renewed, old]]);
+  t.mock.timers.tick(60_000);
+  assert.deepEqual([secrets.current, secrets.accepted], [renewed, [renewed, old]]);
 });

@@ -11,6 +11,8 @@ export interface Caller {
   readonly namespace: string;
   /** Known to the proxies only: what is sealed with it was given by one of them. */
   readonly secret: Buffer;
+  /** The secrets that a token may be sealed with: `secret`, and those of the proxy's other keys. */
+  readonly accepted: readonly Buffer[];
 }
 
 export interface Call {
@@ -61,7 +63,9 @@ const toItsTask = (message: {
     const { namespace, taskToken } = message.decode(bytes);
     const sealed = Buffer.from(taskToken ?? []);
     const [seal, token] = [sealed.subarray(0, SEAL_BYTES), sealed.subarray(SEAL_BYTES)];
-    const isGiven = seal.length === SEAL_BYTES && timingSafeEqual(seal, sealOf(token, caller));
+    const isGiven =
+      seal.length === SEAL_BYTES &&
+      caller.accepted.some((secret) => timingSafeEqual(seal, sealOf(token, { ...caller, secret })));
     return isGiven && namespace === caller.namespace ? withToken(bytes, token) : undefined;
   },
 });

@@ -14,7 +14,8 @@ export interface Identity {
 
 /** What TLS verifies, and what it cannot know: of which zone an authority is. Zones come and go while it is open. */
 export class Door implements experimental.CertificateProvider {
-  readonly #identity: Identity;
+  #identity: Identity;
+  readonly #identityListeners = new Set<experimental.IdentityCertificateUpdateListener>();
   readonly #listeners = new Set<experimental.CaCertificateUpdateListener>();
   /** Zones by the subjects of their authorities. */
   #zones: ReadonlyMap<string, string> = new Map();
@@ -42,6 +43,12 @@ export class Door implements experimental.CertificateProvider {
     for (const listener of this.#listeners) listener(this.#known);
   }
 
+  /** New connections get this certificate; open connections are not affected. */
+  present(identity: Identity): void {
+    this.#identity = identity;
+    for (const listener of this.#identityListeners) listener(identity);
+  }
+
   /** The zone of whose border this is the certificate, which TLS has verified; nothing for any other machine. */
   zoneOf(certificate: PeerCertificate | undefined): string | undefined {
     if (certificate === undefined || certificate.subject.O !== OPERATORS_GROUP) return undefined;
@@ -56,9 +63,12 @@ export class Door implements experimental.CertificateProvider {
     this.#listeners.delete(listener);
   }
   addIdentityCertificateListener(listener: experimental.IdentityCertificateUpdateListener): void {
+    this.#identityListeners.add(listener);
     listener(this.#identity);
   }
-  removeIdentityCertificateListener(): void {}
+  removeIdentityCertificateListener(listener: experimental.IdentityCertificateUpdateListener): void {
+    this.#identityListeners.delete(listener);
+  }
 }
 
 /** An authority of one zone that lies in another's folder would open that. */

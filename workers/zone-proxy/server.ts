@@ -7,10 +7,10 @@ import {
   type ServerUnaryCall,
   type ServiceError,
 } from '@grpc/grpc-js';
-import { createHash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { CALLS, type Call, type Caller } from './calls.ts';
 import { Door, type Authorities, type Identity } from './door.ts';
+import { TokenSecrets } from './identity.ts';
 
 export interface ZoneProxyOptions {
   /** `host:port` */
@@ -25,6 +25,8 @@ export interface ZoneProxyOptions {
 export interface ZoneProxy {
   readonly port: number;
   admit(authorities: Authorities): void;
+  /** Switches to a renewed certificate. Task tokens that were handed out stay valid. */
+  present(identity: Identity): void;
   close(): void;
 }
 
@@ -41,7 +43,7 @@ const asItIs = (bytes: Buffer): Buffer => bytes;
  */
 export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProxy> {
   const door = new Door(options.identity);
-  const secret = createHash('sha256').update('task tokens\n').update(options.identity.privateKey).digest();
+  const secrets = new TokenSecrets(options.identity);
   const server = new Server(KEEPALIVE);
   const about = { requestStream: false, responseStream: false, requestSerialize: asItIs } as const;
   const names = Object.keys(CALLS);
@@ -55,22 +57,35 @@ export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProx
         },
       ]),
     ),
-    Object.fromEntries(names.map((name) => [name, passOn(name, CALLS[name]!, door, secret, options)])),
+    Object.fromEntries(names.map((name) => [name, passOn(name, CALLS[name]!, door, secrets, options)])),
   );
   const port = await promisify(server.bindAsync.bind(server))(options.listen, door.credentials);
-  return { port, admit: (authorities) => door.admit(authorities), close: () => server.forceShutdown() };
+  return {
+    port,
+    admit: (authorities) => door.admit(authorities),
+    present(identity) {
+      secrets.add(identity);
+      door.present(identity);
+    },
+    close: () => server.forceShutdown(),
+  };
 }
 
 function passOn(
   name: string,
   { request, response = asItIs }: Call,
   door: Door,
-  secret: Buffer,
+  secrets: TokenSecrets,
   { temporal, namespace, apiKey }: ZoneProxyOptions,
 ): handleUnaryCall<Buffer, Buffer> {
   return (call, answer) => {
     const zone = door.zoneOf(call.getAuthContext()?.sslPeerCertificate);
-    const caller: Caller = { zone: zone ?? '', namespace, secret };
+    const caller: Caller = {
+      zone: zone ?? '',
+      namespace,
+      secret: secrets.current,
+      accepted: secrets.accepted,
+    };
     const asked = zone === undefined ? undefined : request(call.request, caller);
     if (asked === undefined)
       return answer({

@@ -1,0 +1,33 @@
+/** Reads the certificate that a TLS server presents. */
+import { connect, type PeerCertificate } from 'node:tls';
+
+/** The host of `host:port` or `[host]:port`. */
+export const hostOf = (address: string): string =>
+  address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
+
+/**
+ * The certificate is not verified, because an expired one must be readable too. Nothing is sent after the handshake.
+ *
+ * @param address `host:port`
+ */
+export function servedCertificate(address: string, timeoutMs: number): Promise<PeerCertificate> {
+  const host = hostOf(address);
+  const port = Number(address.slice(address.lastIndexOf(':') + 1));
+  return new Promise((resolve, reject) => {
+    const socket = connect({
+      host,
+      port,
+      ALPNProtocols: ['h2'],
+      rejectUnauthorized: false,
+      timeout: timeoutMs,
+      // SNI does not allow IP addresses.
+      ...(/^[\d.]+$|:/.test(host) ? {} : { servername: host }),
+    });
+    socket.once('secureConnect', () => {
+      resolve(socket.getPeerCertificate());
+      socket.destroy();
+    });
+    socket.once('timeout', () => socket.destroy(new Error(`no answer within ${timeoutMs / 1_000} s`)));
+    socket.on('error', reject);
+  });
+}
