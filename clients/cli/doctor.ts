@@ -23,9 +23,13 @@ async function examineAll(
   const { loadContext } = await import('../../connections/contexts.ts');
   const { examine } = await import('../doctor/doctor.ts');
   const roles = host === undefined ? WORKER_ROLES : [host];
-  const diagnosis = await examine(loadContext(), { roles, file });
-  const { caller, checks, shortfalls } = diagnosis;
-  const rows = checks.map(({ check, passed }) => [check, passed ? 'good' : 'something is missing']);
+  const diagnosis = await examine(loadContext(), { roles, file, onWorker: host !== undefined });
+  const { caller, checks, shortfalls, skipped } = diagnosis;
+  const good = (name: string): string =>
+    skipped.some(({ check }) => check === name) ? 'not fully checked' : 'good';
+  const rows = checks.map(({ check, passed }) => [check, passed ? good(check) : 'something is missing']);
+  const notChecked = skipped.map(({ check, reason }) => `- ${check}: ${reason}`);
+  const nothing = skipped.length === 0 ? 'Nothing is missing' : 'Nothing is missing in what was checked';
   const missing = shortfalls.map(
     ({ path, value, expected }) => `- ${path}: ${JSON.stringify(value)}\n  expected ${expected}`,
   );
@@ -33,7 +37,8 @@ async function examineAll(
     caller === undefined ? '' : `account ${caller.accountId}, as ${caller.arn}`,
     table(['check', ''], rows),
     '',
-    ...(missing.length === 0 ? ['Nothing is missing'] : [`Missing (${missing.length}):`, ...missing]),
+    ...(skipped.length === 0 ? [] : [`Skipped (${skipped.length}):`, ...notChecked, '']),
+    ...(missing.length === 0 ? [nothing] : [`Missing (${missing.length}):`, ...missing]),
   ];
   output.result({ format: 'diagnosis/1', ...diagnosis }, lines.join('\n').trimStart());
   return missing.length === 0 ? EXIT.done : EXIT.refused;

@@ -169,7 +169,7 @@ test('every tag-conditioned action on a missing resource ends in "not found"', a
     .flatMap(({ Action }) => Action.map((action) => action.replace('ec2:', '')));
   assert.deepEqual(conditioned, Object.keys(ON_MISSING_RESOURCES));
   for (const [action, input] of Object.entries(ON_MISSING_RESOURCES)) {
-    const Command = EC2[`${action}Command` as 'DeleteVpcCommand'];
+    const Command = Reflect.get(EC2, `${action}Command`) as typeof EC2.DeleteVpcCommand;
     await assert.rejects(ec2.send(new Command(input as never)), isNotFound, action);
   }
 });

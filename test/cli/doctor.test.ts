@@ -3,21 +3,27 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
-import { CreateRoleCommand, PutRolePolicyCommand } from '@aws-sdk/client-iam';
+import { ModifyEbsDefaultKmsKeyIdCommand, ResetEbsDefaultKmsKeyIdCommand } from '@aws-sdk/client-ec2';
+import { CreateRoleCommand, DeleteRolePolicyCommand, PutRolePolicyCommand } from '@aws-sdk/client-iam';
+import { CreateKeyCommand, DisableKeyCommand } from '@aws-sdk/client-kms';
 import { PutBucketVersioningCommand } from '@aws-sdk/client-s3';
 import { Client, credentials } from '@grpc/grpc-js';
-import { stringify } from 'yaml';
+import { parse, stringify } from 'yaml';
+import { workerRole } from '../../domain/account-names.ts';
+import { WORKER_ROLES } from '../../domain/policy-hosts.ts';
 import { workerPolicy } from '../../domain/worker-policies.ts';
+import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
 import { makeZoneProxyIdentity, zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
 import { openZoneProxy, type ZoneProxy } from '../../workers/zone-proxy/server.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
-import { ACCOUNT, ADMIN, QUICK, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
+import { ACCOUNT, ADMIN, instanceCredentials, QUICK, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
 import { freshPerson } from './cli.ts';
 import { ran } from './in-process.ts';
 
 const BUCKET = 'doctor-store';
 const EXAMPLE = join(import.meta.dirname, '../../examples/zone.yaml');
 const ROLE = `arn:aws:iam::${ACCOUNT}:role/worker-aws`;
+const PLACE = { region: REGION, accountId: ACCOUNT, bucket: BUCKET };
 const profile = { ...QUICK };
 
 let cloud: Cloud;
@@ -39,6 +45,8 @@ before(async () => {
   const trust = { RoleName: 'worker-aws', AssumeRolePolicyDocument: TRUSTS_ACCOUNT };
   await cloud.front.iam.send(new CreateRoleCommand(trust));
   await allow(() => true);
+  // As `aws setup` makes them without --trust.
+  await createWorkerRoles(cloud.aws, PLACE, []);
 });
 after(async () => {
   door.close();
@@ -65,10 +73,12 @@ const keepVersions = (Status: 'Enabled' | 'Suspended') =>
 interface Changes {
   readonly aws?: object;
   readonly host?: string;
+  /** The role of the machine's instance profile; default: the administrator's credentials. */
+  readonly as?: string;
 }
 
 /** What a command says to a person whose context differs in this. */
-async function asPerson(t: TestContext, { aws, host }: Changes, ...words: string[]) {
+async function asPerson(t: TestContext, { aws, host, as }: Changes, ...words: string[]) {
   const { env } = freshPerson(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
@@ -82,12 +92,16 @@ async function asPerson(t: TestContext, { aws, host }: Changes, ...words: string
     environment: { name: 'dev', domain: 'dev.zonewright.test' },
   };
   writeFileSync(join(contexts, 'cloud.yaml'), stringify(context));
-  const keys = { AWS_ACCESS_KEY_ID: ADMIN.accessKeyId, AWS_SECRET_ACCESS_KEY: ADMIN.secretAccessKey };
+  const own = as === undefined ? { ...ADMIN, sessionToken: '' } : instanceCredentials(cloud.front, as);
+  const keys = {
+    AWS_ACCESS_KEY_ID: own.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: own.secretAccessKey,
+    AWS_SESSION_TOKEN: own.sessionToken,
+  };
   Object.assign(env, keys, { ZONEWRIGHT_CONTEXT: 'cloud' });
   const before = { ...process.env };
-  t.after(() => void (process.env = before));
   Object.assign(process.env, env);
-  return ran(...words);
+  return ran(...words).finally(() => void (process.env = before));
 }
 
 /** What `zonewright doctor` finds: `[check, path, value]` of each. */
@@ -173,4 +187,122 @@ test('credentials that have expired', async (t) => {
   const [[check, , value] = []] = await missing(t, {});
   assert.equal(check, 'credentials');
   assert.match(String(value), /^Cannot use the AWS credentials of context "cloud"/);
+});
+
+async function diagnosis(t: TestContext, changes: Changes, ...words: string[]) {
+  const { document, stderr } = await asPerson(t, changes, 'doctor', ...words, '--json');
+  assert.ok(document?.format === 'diagnosis/1', stderr);
+  // The account of these tests has no hosted zone.
+  const shortfalls = document.shortfalls.filter(({ check }) => check !== 'delegation');
+  return { ...document, shortfalls, paths: shortfalls.map(({ path }) => path) };
+}
+
+test('without roles in the context, the roles of the stack are checked for every worker', async (t) => {
+  const changes = { aws: { roles: {} } };
+  const { shortfalls, skipped } = await diagnosis(t, changes);
+  assert.deepEqual([shortfalls, skipped], [[], []]);
+  const policy = { RoleName: workerRole('pki'), PolicyName: 'less' };
+  const Statement = [{ Effect: 'Deny', Action: 'kms:CreateAlias', Resource: '*' }];
+  const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
+  await cloud.front.iam.send(new PutRolePolicyCommand({ ...policy, PolicyDocument }));
+  t.after(() => cloud.front.iam.send(new DeleteRolePolicyCommand(policy)));
+  assert.deepEqual(
+    (await diagnosis(t, changes, '--host', 'pki')).shortfalls.map(({ path, value }) => [path, value]),
+    [[`permissions of ${workerRoles(PLACE).pki}`, ['kms:CreateAlias']]],
+  );
+});
+
+test('a role in the context that cannot be assumed', async (t) => {
+  const { keeper } = workerRoles(PLACE);
+  const { shortfalls } = await diagnosis(t, { aws: { roles: { keeper } } });
+  assert.deepEqual(
+    shortfalls.map(({ path, value }) => [path, value]),
+    [['aws.roles.keeper', keeper]],
+  );
+  assert.match(shortfalls[0]?.expected ?? '', /aws setup --trust/);
+  const onWrongMachine = { aws: { roles: { keeper } }, as: workerRole('pki') };
+  assert.deepEqual((await diagnosis(t, onWrongMachine, '--host', 'keeper')).paths, ['aws.roles.keeper']);
+});
+
+test('a role that trusts only the machines of workers is simulated for a user, and works on those machines', async (t) => {
+  const { iam } = cloud.front;
+  await iam.send(new CreateRoleCommand({ RoleName: 'machines', AssumeRolePolicyDocument: TRUSTS_ACCOUNT }));
+  const AssumeRolePolicyDocument = TRUSTS_ACCOUNT.replace(':root', ':role/machines');
+  const { Role } = await iam.send(new CreateRoleCommand({ RoleName: 'shared', AssumeRolePolicyDocument }));
+  const PolicyDocument = JSON.stringify(workerPolicy('keeper', PLACE));
+  await iam.send(new PutRolePolicyCommand({ RoleName: 'shared', PolicyName: 'own', PolicyDocument }));
+  const aws = { roles: { keeper: Role?.Arn } };
+  const { shortfalls, skipped } = await diagnosis(t, { aws });
+  assert.deepEqual([shortfalls, skipped.map(({ check }) => check)], [[], ['permissions of keeper']]);
+  assert.deepEqual((await diagnosis(t, { aws, as: 'machines' }, '--host', 'keeper')).shortfalls, []);
+});
+
+test('under its own role, each worker finds nothing missing and says what it skipped', async (t) => {
+  for (const host of WORKER_ROLES)
+    for (const roles of [{}, workerRoles(PLACE)]) {
+      const found = await diagnosis(t, { aws: { roles }, as: workerRole(host) }, '--host', host);
+      assert.deepEqual(found.shortfalls, [], host);
+      const skipped = found.skipped.map(({ check }) => check);
+      for (const check of [`permissions of ${host}`, 'store', 'quotas', 'availability zones'])
+        assert.ok(skipped.includes(check), `${host}: ${check}`);
+      assert.ok(found.checks.every(({ check }) => check !== 'quotas'));
+    }
+  const { code, stdout } = await asPerson(
+    t,
+    { aws: { roles: {} }, as: workerRole('pki') },
+    'doctor',
+    '--host',
+    'pki',
+  );
+  assert.equal(code, 0, stdout);
+  assert.match(
+    stdout,
+    /permissions of pki +not fully checked[^]*Skipped[^]*- quotas: [^]*in what was checked/,
+  );
+});
+
+test('under its own role, a worker finds by dry runs what it lacks', async (t) => {
+  await allow((action) => action !== 'ec2:CreateVpc');
+  t.after(() => allow(() => true));
+  const { shortfalls } = await diagnosis(t, { as: 'worker-aws' }, '--host', 'aws');
+  assert.deepEqual(
+    shortfalls.map(({ value }) => value),
+    [['ec2:CreateVpc']],
+  );
+});
+
+test('keys that EC2 could not encrypt volumes with', async (t) => {
+  const { kms, ec2 } = cloud.clients;
+  const key = async (input: object = {}): Promise<string> =>
+    (await kms.send(new CreateKeyCommand(input))).KeyMetadata?.Arn ?? assert.fail();
+  const onlyFor = (AWS: string) => ({
+    Policy: JSON.stringify({
+      Statement: [{ Effect: 'Allow', Principal: { AWS }, Action: 'kms:*', Resource: '*' }],
+    }),
+  });
+  const disabled = await key();
+  await kms.send(new DisableKeyCommand({ KeyId: disabled.split('/').at(-1) }));
+  await ec2.send(new ModifyEbsDefaultKmsKeyIdCommand({ KmsKeyId: disabled }));
+  t.after(() => ec2.send(new ResetEbsDefaultKmsKeyIdCommand({})));
+  const keys = [
+    await key(),
+    await key(onlyFor(ROLE)),
+    await key(onlyFor(`arn:aws:iam::${ACCOUNT}:role/another`)),
+    await key({ KeySpec: 'RSA_2048', KeyUsage: 'ENCRYPT_DECRYPT' }),
+    'alias/misspelt',
+  ];
+  const workers = keys.map((kmsKey) => ({ instanceType: 't3.medium', count: 1, dataVolume: { kmsKey } }));
+  const file = join(cloud.front.home, 'keys.yaml');
+  const example = parse(readFileSync(EXAMPLE, 'utf8')) as object;
+  writeFileSync(file, stringify({ ...example, image: { id: cloud.front.sourceImageId }, workers }));
+  const { shortfalls } = await diagnosis(t, {}, file, '--host', 'aws');
+  assert.deepEqual(
+    shortfalls.map(({ path, expected }) => [path, expected.split(' ').slice(0, 3).join(' ')]),
+    [
+      ['default KMS key for EBS', 'an enabled key;'],
+      ['workers[2].dataVolume.kmsKey', 'a key policy'],
+      ['workers[3].dataVolume.kmsKey', 'a symmetric encryption'],
+      ['workers[4].dataVolume.kmsKey', 'a KMS key'],
+    ],
+  );
 });

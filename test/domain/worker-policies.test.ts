@@ -2,11 +2,13 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
-import { POLICY_HOSTS, type PolicyHost } from '../../domain/policy-hosts.ts';
+import { simulatedResources } from '../../clients/doctor/simulated-resources.ts';
+import { POLICY_HOSTS, WORKER_ROLES, type PolicyHost } from '../../domain/policy-hosts.ts';
 import { boundaryArn } from '../../domain/account-names.ts';
 import { accountStack } from '../../domain/account-stack.ts';
 import { workerPolicy, type Policy, type PolicyStatement } from '../../domain/worker-policies.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
+import { matchesPattern } from '../../sandbox/aws/call.ts';
 import reference from '../../sandbox/aws/iam-actions.json' with { type: 'json' };
 import { evaluate } from '../../sandbox/aws/policy.ts';
 import { planOf, zoneFacts } from './zone-fixtures.ts';
@@ -103,6 +105,24 @@ test('statements that do not fit go into a second policy of the same role', () =
     documents.flatMap(({ Statement }) => Statement),
     workerPolicy('aws', tooLong).Statement,
   );
+});
+
+test('doctor simulates each action on a concrete resource of its type that its statement covers', () => {
+  for (const region of ['us-east-1', 'cn-north-1'])
+    for (const host of WORKER_ROLES)
+      for (const { Action, Resource } of workerPolicy(host, { ...place, region }).Statement)
+        for (const action of Action) {
+          const arns = simulatedResources(action, Resource, { ...place, region });
+          assert.notDeepEqual(arns, [], action);
+          for (const arn of arns.filter((one) => one !== '*')) {
+            assert.doesNotMatch(arn, /\*/);
+            for (const patterns of [Resource, KNOWN.get(action)?.resources ?? []])
+              assert.ok(
+                patterns.some((pattern) => matchesPattern(pattern, arn)),
+                `${action} on ${arn}`,
+              );
+          }
+        }
 });
 
 /** Calls whose action has another name. */

@@ -3,6 +3,7 @@ import type { Rule } from '../call.ts';
 import type { World } from '../world.ts';
 import { clientTokens } from './client-tokens.ts';
 import { consoleOutput } from './console-output.ts';
+import { defaultVolumeKey } from './default-volume-key.ts';
 import { dependencies } from './dependencies.ts';
 import { detachedRoles } from './detached-roles.ts';
 import { describeInstances } from './describe-instances.ts';
@@ -54,4 +55,5 @@ export const rulesOf = (world: World): Rule[] => [
   subnets(world),
   vpcEndpoints(world),
   volumes(world),
+  defaultVolumeKey(),
 ];

@@ -3,8 +3,9 @@
  * https://docs.aws.amazon.com/IAM/latest/APIReference/API_SimulatePrincipalPolicy.html
  */
 import type { Access } from '../access.ts';
-import { AwsError, listOf, structuresOf } from '../call.ts';
+import { AwsError, listOf, matchesPattern, structuresOf } from '../call.ts';
 import type { Identity, Rule } from '../call.ts';
+import reference from '../iam-actions.json' with { type: 'json' };
 import { adminArn } from '../identity.ts';
 import type { Context } from '../need.ts';
 import type { Verdict } from '../policy.ts';
@@ -29,7 +30,12 @@ export function simulations(world: World, access: Access): Rule {
         (resources.length === 0 ? ['*'] : resources).map(async (resource) => ({
           EvalActionName: action,
           EvalResourceName: resource,
-          EvalDecision: DECISIONS[await access.simulate(identity, { action, resource }, context)],
+          EvalDecision:
+            DECISIONS[
+              takes(action, resource)
+                ? await access.simulate(identity, { action, resource }, context)
+                : 'not allowed'
+            ],
         })),
       );
       const fields = {
@@ -44,6 +50,12 @@ export function simulations(world: World, access: Access): Rule {
     },
   };
 }
+
+const ACTIONS: Readonly<Record<string, { readonly resources: readonly string[] }>> = reference;
+
+/** The simulator denies an action on a resource that is not of one of its types, whatever the policies say. */
+const takes = (action: string, resource: string): boolean =>
+  resource === '*' || (ACTIONS[action]?.resources.some((type) => matchesPattern(type, resource)) ?? true);
 
 /** The API takes users, groups and roles, and no session of one. */
 async function principal({ accountId, emulator }: World, arn: string): Promise<Identity> {

@@ -1,0 +1,8 @@
+/** What `doctor` cannot check with the credentials that it has is reported as skipped, never as good. */
+
+export type Skip = (reason: string) => void;
+
+/** Whether AWS refused a request for lack of permission. `withAws` wraps such errors. */
+export const isDenied = (error: unknown): boolean =>
+  error instanceof Error &&
+  (/^(AccessDenied(Exception)?|UnauthorizedOperation|Forbidden)$/.test(error.name) || isDenied(error.cause));
