@@ -1,3 +1,6 @@
+/** Where a machine unpacks a recipe and runs its install script. Not in /run, which Debian mounts with noexec. */
+export const INSTALL_FOLDER = '/var/lib/zonewright-install';
+
 /** What of a builder is in no image, so that no two machines of one image are taken for one. Patterns as shells have them. */
 export const CLEANED = [
   '/etc/ssh/ssh_host_*',
@@ -14,12 +17,13 @@ export const CLEANED = [
   '/var/log/cloud-init*.log',
   '/var/lib/systemd/random-seed',
   '/etc/zonewright/machine.json',
+  INSTALL_FOLDER,
 ];
 
 /** Written by the builder itself, or anew at each boot; of folders all that is in them. */
 const ANEW = [
   ...['/etc/machine-id', '/etc/hostname', '/var/lib/dbus/machine-id', '/etc/zonewright/image.json'],
-  ...['/dev', '/proc', '/run', '/sys', '/tmp', '/var/run'],
+  ...['/dev', '/proc', '/run', '/sys', '/tmp', '/var/lock', '/var/run'],
 ];
 
 const REMOVED = new RegExp(`^(${[...CLEANED, ...ANEW].map(asExpression).join('|')})(/|$)`);

@@ -39,15 +39,14 @@ def proxy_variables():
 
 
 def bake(session, params):
-    WORK.mkdir(parents=True, exist_ok=True)
     machine_id = pathlib.Path(ROOT + "/etc/machine-id").read_text().strip()
     archive = ROOT + "/var/tmp/zonewright-recipe.tar.gz"
     session.say("fetching recipe %s" % params["digest"])
     retried(600, lambda: session.store.fetch(params["recipeKey"], archive, params["archiveSha256"]))
     files = unpack(session, archive)
-    os.unlink(archive)
     session.variables = proxy_variables()
-    recipe = install(session)
+    recipe = install(session, archive, files)
+    os.unlink(archive)
     manifest = {"bakeId": params["bakeId"], "recipe": recipe["name"], "digest": params["digest"],
                 "builder": {"instanceId": metadata("meta-data/instance-id"),
                             "machineId": hashlib.sha256(machine_id.encode()).hexdigest()},

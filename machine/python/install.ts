@@ -1,9 +1,11 @@
+import { INSTALL_FOLDER } from '../../domain/image/cleaned.ts';
+
 /** Installs a recipe, on a builder or on a host; needs `SESSION_PY` before it. */
 export const INSTALL_PY = String.raw`
 import glob, pathlib, shutil, tarfile
 
-WORK = pathlib.Path(os.environ.get("ZONEWRIGHT_BAKE_ROOT", "") + "/run/zonewright/bake")
 ROOT = os.environ.get("ZONEWRIGHT_BAKE_ROOT", "")  # another root, for trying this without a machine
+WORK = pathlib.Path(ROOT + "${INSTALL_FOLDER}")
 
 
 def sha256_of(path):
@@ -14,25 +16,46 @@ def sha256_of(path):
     return digest.hexdigest()
 
 
-def unpack(session, archive):
-    """Files go straight to their place: renamed over what is there, which may be running or a link."""
-    placed = []
+def place(source, target, mode):
+    """Renamed over what is there, which may be running or a link."""
+    if target.is_dir():
+        raise RuntimeError('cannot write the file "%s": the machine has a folder there' % target)
+    target.parent.mkdir(parents=True, exist_ok=True)
+    # Not derived from the target's name, which may already be as long as a name can be.
+    partial = target.with_name(".zonewright-" + os.urandom(8).hex())
+    with source, open(partial, "wb") as out:
+        shutil.copyfileobj(source, out, 1 << 20)
+    partial.chmod(mode)
+    partial.rename(target)
+
+
+def stamp(path):
+    found = os.path.exists(ROOT + path) and os.stat(ROOT + path)
+    return found and (found.st_ino, found.st_mtime_ns)
+
+
+def unpack(session, archive, only=None):
+    """Files go straight to their place; returns their paths on the machine, each with its stamp."""
+    os.umask(0o022)
+    # An interrupted attempt may have left the scripts of another recipe.
+    shutil.rmtree(WORK, ignore_errors=True)
+    placed = {}
     with tarfile.open(archive, "r:gz") as tar:
         for member in tar:
-            if not member.isfile():
-                raise ValueError("%s is no plain file" % member.name)
-            inside = member.name.startswith("root/")
-            target = pathlib.Path(ROOT + member.name[4:]) if inside else WORK / member.name
+            inside, path = member.name.startswith("root/"), member.name[4:]
+            target = pathlib.Path(ROOT + path) if inside else WORK / member.name
             if ".." in target.parts:
                 raise ValueError("%s leaves its place" % member.name)
-            target.parent.mkdir(parents=True, exist_ok=True)
-            partial = target.with_name(target.name + ".zonewright")
-            with tar.extractfile(member) as source, open(partial, "wb") as out:
-                shutil.copyfileobj(source, out, 1 << 20)
-            partial.chmod(member.mode)
-            partial.rename(target)
-            if inside:
-                placed.append(str(target)[len(ROOT):])
+            if member.isdir():
+                if not target.is_dir():
+                    target.mkdir(parents=True)
+                    target.chmod(member.mode)
+            elif not member.isfile():
+                raise ValueError("%s is no plain file" % member.name)
+            elif not inside or only is None or path in only:
+                place(tar.extractfile(member), target, member.mode)
+                if inside:
+                    placed[path] = stamp(path)
     session.say("unpacked %d files" % len(placed))
     return placed
 
@@ -45,7 +68,8 @@ def install_packages(session, names):
     if not wanted:
         return session.say("packages: all %d are there" % len(names))
     apt(session, "update", "-q")
-    apt(session, "install", "-y", "-q", "--no-install-recommends", *wanted)
+    # Without this option dpkg asks about each configuration file that the recipe has put in place, and fails.
+    apt(session, "install", "-y", "-q", "--no-install-recommends", "-oDpkg::Options::=--force-confold", *wanted)
 
 
 def apt(session, *arguments):
@@ -67,17 +91,22 @@ def apt(session, *arguments):
 def install_units(session, recipe):
     for unit in recipe["units"]:
         name = os.path.basename(unit["path"])
-        shutil.copy(WORK / "units" / name, ROOT + "/etc/systemd/system/" + name)
+        place(open(WORK / "units" / name, "rb"), pathlib.Path(ROOT + "/etc/systemd/system", name), 0o644)
         if unit["enable"]:
             session.run("systemctl", "enable", name)
 
 
-def install(session, packages=()):
+def install(session, archive, placed, packages=()):
     """What follows the unpacking; returns the recipe."""
     recipe = json.loads((WORK / "recipe.json").read_text())
     install_packages(session, [*recipe["packages"], *packages])
+    # Files come first because packages may need them, such as a source of apt; but the recipe's file wins over a package's.
+    replaced = {path for path in placed if stamp(path) != placed[path]}
+    if replaced:
+        unpack(session, archive, replaced)
     install_units(session, recipe)
     if "install" in recipe:
         session.run(str(WORK / "install.sh"), cwd=str(WORK))
+    shutil.rmtree(WORK, ignore_errors=True)
     return recipe
 `;

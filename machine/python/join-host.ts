@@ -97,8 +97,7 @@ def join(session):
         # The join has the host ask the zone for names, which it cannot once it has left.
         if not os.path.lexists(RESOLVERS + ".before"):
             shutil.copy(RESOLVERS, RESOLVERS + ".before", follow_symlinks=False)
-        unpack(session, archive)
-        install(session, PARAMS["packages"])
+        install(session, archive, unpack(session, archive), PARAMS["packages"])
         # An instance boots with these; and the zone's own sshd takes over, while open sessions stay.
         session.run("systemctl", "restart", "systemd-modules-load.service", "systemd-sysctl.service", check=False)
         session.run("systemctl", "stop", "ssh.socket", "ssh.service", check=False)

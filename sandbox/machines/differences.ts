@@ -69,6 +69,11 @@ export const DIFFERENCES: readonly Difference[] = [
     ],
   },
   {
+    why: 'A container has no initramfs to mount /run with noexec, and no udev to link the other names of its volumes',
+    files: ['usr/local/lib/zonewright-sandbox/prepare-boot', 'etc/systemd/system/sandbox-boot.service'],
+    links: { 'etc/systemd/system/sysinit.target.wants/sandbox-boot.service': '../sandbox-boot.service' },
+  },
+  {
     why: 'Cgroups belong to the computer, of version 1 perhaps, and come read-only; pods are not confined by AppArmor',
     files: [
       'usr/local/lib/zonewright-sandbox/prepare-cgroups',

@@ -6,6 +6,7 @@ import { closeSync, openSync } from 'node:fs';
 import { overlayOptions } from './disk.ts';
 import type { Disk } from './disk.ts';
 import type { MachineSpec } from './model.ts';
+import type { BootVolumes } from './volumes.ts';
 
 /**
  * $1: the machine's cgroups, one per line; $2, $3: options and place of the root's mount; then nspawn's arguments.
@@ -24,7 +25,7 @@ export function launch(
   disk: Disk,
   cgroups: readonly string[],
   namespace: string,
-  devices: readonly string[],
+  { devices, links }: BootVolumes,
 ): ChildProcess {
   const log = openSync(disk.console, 'w', 0o600);
   try {
@@ -34,6 +35,7 @@ export function launch(
       disk.root,
       ...nspawnArguments(spec, disk, namespace),
       ...devices.map((device) => `--bind=${device}`),
+      `--setenv=SANDBOX_DEVICE_LINKS=${links.join(' ')}`,
     ];
     return spawn('sh', ['-c', LAUNCH, 'sh', ...args], {
       stdio: ['ignore', log, log],

@@ -127,8 +127,8 @@ class SystemdMachines implements Machines {
     const disk = this.#disk(spec.instanceId);
     await prepareDisk(disk, spec);
     const namespace = await this.#prepareNetwork(spec.interfaceId);
-    const devices = await this.volumes.open(spec.instanceId);
-    const child = launch(spec, disk, makeCgroups(spec.instanceId), namespace, devices);
+    const volumes = await this.volumes.open(spec.instanceId);
+    const child = launch(spec, disk, makeCgroups(spec.instanceId), namespace, volumes);
     const machine = this.#watch(spec, child);
     const record = { instanceId: spec.instanceId, pid: machine.pid, startTicks: startTicks(machine.pid) };
     await writeFile(disk.record, JSON.stringify(record));

@@ -1,7 +1,7 @@
 /** Volumes that outlive machines: files, which machines see as block devices. */
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, rm, symlink } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from '../network/commands.ts';
 import { MachineError } from './errors.ts';
@@ -12,6 +12,15 @@ export interface MachineVolume {
   readonly gib: number;
   /** It comes with the machine's type. */
   readonly isEphemeral?: true;
+  /** The device name in AttachVolume, such as `/dev/sdf`. */
+  readonly attachedAs?: string | undefined;
+}
+
+export interface BootVolumes {
+  /** Each as `device of the computer:name on the machine`. */
+  readonly devices: readonly string[];
+  /** Each as `link:target`. */
+  readonly links: readonly string[];
 }
 
 export const volumesFolder = (home: string): string => join(home, 'volumes');
@@ -50,9 +59,16 @@ const removeVolume = (home: string, id: string): Promise<void> =>
 const deviceName = ({ id, isEphemeral }: MachineVolume, place: number): string =>
   isEphemeral ? `/dev/disk/by-id/nvme-Amazon_EC2_NVMe_Instance_Storage_${id}` : `/dev/nvme${place}n1`;
 
-/** What udev makes of the serial number of a volume; the EBS driver knows it by nothing else. */
-const linkName = (id: string): string =>
-  `/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${id.replace('-', '')}`;
+/**
+ * The links that udev makes to an EBS volume: one by its serial number, and, by the rules of Debian's amazon-ec2-utils, one with the
+ * name that it was attached as.
+ */
+function linksOf(volume: MachineVolume, place: number): readonly { name: string; target: string }[] {
+  if (volume.isEphemeral) return [];
+  const names = [`/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${volume.id.replace('-', '')}`];
+  if (volume.attachedAs !== undefined) names.push(`/dev/${basename(volume.attachedAs)}`);
+  return names.map((name) => ({ name, target: relative(dirname(name), deviceName(volume, place)) }));
+}
 
 /** Which volumes machines have, whether they run or not. */
 export class Volumes {
@@ -73,7 +89,6 @@ export class Volumes {
 
   /**
    * Gives a machine a volume, which it finds as `/dev/nvme1n1`, `/dev/nvme2n1` …: at once where it runs, and at each boot.
-   * By its id only until the next boot.
    */
   async attach(instanceId: string, volume: MachineVolume): Promise<void> {
     const init = this.#initOf(instanceId);
@@ -85,9 +100,12 @@ export class Volumes {
         .split(':');
       const path = `/proc/${init}/root${deviceName(volume, attached.length)}`;
       await run('mknod', ['--mode=0600', path, 'b', ...numbers]);
-      const link = `/proc/${init}/root${linkName(volume.id)}`;
-      await mkdir(dirname(link), { recursive: true });
-      await symlink(`../../${basename(path)}`, link);
+      for (const { name, target } of linksOf(volume, attached.length)) {
+        const link = `/proc/${init}/root${name}`;
+        await mkdir(dirname(link), { recursive: true });
+        await rm(link, { force: true });
+        await symlink(target, link);
+      }
     }
     this.#attached.set(instanceId, attached);
   }
@@ -98,19 +116,24 @@ export class Volumes {
     if (instanceId === undefined || all === undefined)
       throw new MachineError(`Cannot detach volume "${id}": expected the one that its machine got last`);
     const init = this.#initOf(instanceId);
+    const volume = all.at(-1)!;
+    const links = linksOf(volume, all.length).map(({ name }) => name);
     if (init !== undefined)
-      for (const name of [linkName(id), deviceName(all.at(-1)!, all.length)])
+      for (const name of [...links, deviceName(volume, all.length)])
         await rm(`/proc/${init}/root${name}`, { force: true });
     await closeVolume(this.#home, id);
     this.#attached.set(instanceId, all.slice(0, -1));
   }
 
-  /** Devices of the computer that a machine boots with, each as `device:name`. */
-  async open(instanceId: string): Promise<readonly string[]> {
+  /** Opens the volumes that a machine boots with. */
+  async open(instanceId: string): Promise<BootVolumes> {
     const devices: string[] = [];
-    for (const volume of this.#of(instanceId))
-      devices.push(`${await openVolume(this.#home, volume)}:${deviceName(volume, devices.length + 1)}`);
-    return devices;
+    const links: string[] = [];
+    for (const [index, volume] of this.#of(instanceId).entries()) {
+      devices.push(`${await openVolume(this.#home, volume)}:${deviceName(volume, index + 1)}`);
+      links.push(...linksOf(volume, index + 1).map(({ name, target }) => `${name}:${target}`));
+    }
+    return { devices, links };
   }
 
   /** Once the machine has ended. */

@@ -38,6 +38,10 @@ test('user data of a builder is the same bytes every time, and leaves nothing on
   assert.match(unit, /^After=cloud-final\.service/m);
 });
 
+test('user data of a builder fits with the longest names', () => {
+  read(bakeUserData({ ...builder, bucket: 'b'.repeat(63), region: 'us-gov-northeast-1', attempt: hex('d') }));
+});
+
 test('the programs in user data are Python that compiles', () => {
   for (const userData of [bakeUserData(builder), bootTestUserData(place)]) {
     const program = read(userData).write_files.find(({ path }) => path.endsWith('.py'))?.content ?? '';

@@ -8,6 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { INSTALL_PY } from '../../machine/python/install.ts';
+import { SESSION_PY } from '../../machine/python/session.ts';
+import { STORE_PY } from '../../machine/python/store.ts';
 import { loopDevicesBelow } from '../../sandbox/machines/loop-devices.ts';
 import { instancesWithCgroups } from '../../sandbox/machines/cgroups.ts';
 import { destroySandboxResources } from '../../sandbox/machines/cleanup.ts';
@@ -76,6 +79,23 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
   test('every unit of the source image starts', async () => {
     await inside(sandbox.home, 'i-a', 'systemctl', 'is-system-running', '--wait');
     assert.equal((await inside(sandbox.home, 'i-a', 'systemctl', '--failed', '--no-legend')).trim(), '');
+  });
+
+  test('a recipe is installed although programs in /run cannot be executed, as on Debian', async () => {
+    const { home } = sandbox;
+    await assert.rejects(
+      inside(home, 'i-a', 'sh', '-c', 'cp /bin/true /run/true && /run/true'),
+      /Permission denied/,
+    );
+    const recipe = `mkdir /srv/recipe && cd /srv/recipe
+      echo '{"packages": [], "units": [], "install": "install.sh"}' >recipe.json
+      printf '#!/bin/sh\\necho installed >/srv/installed\\n' >install.sh && chmod +x install.sh
+      tar -czf /srv/recipe.tar.gz *`;
+    await inside(home, 'i-a', 'sh', '-ec', recipe);
+    const install = `session, archive = Session(None, None, None), "/srv/recipe.tar.gz"
+install(session, archive, unpack(session, archive))`;
+    await inside(home, 'i-a', 'python3', '-c', [STORE_PY, SESSION_PY, INSTALL_PY, install].join('\n'));
+    assert.equal(await inside(home, 'i-a', 'cat', '/srv/installed'), 'installed\n');
   });
 
   test('machines of two subnets talk as their groups allow', async () => {
@@ -209,7 +229,7 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
 
   test('etcd of a director gets the volume that is attached for it, and the next machine what is on it', async () => {
     const { machines, spec, home } = sandbox;
-    const volume = { id: 'vol-1', gib: 1 };
+    const volume = { id: 'vol-1', gib: 1, attachedAs: '/dev/sdf' };
     const mount = (id: string) => inside(home, id, 'sh', '/usr/local/lib/zonewright/mount-disks', 'etcd');
     const start = (id: string) => inside(home, id, 'systemctl', 'start', 'zonewright-etcd-volume.service');
     const source = (id: string, folder = 'etcd') =>
@@ -233,6 +253,9 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
     await inside(home, 'i-c', 'sh', '-c', mark);
     await assert.rejects(mount('i-c'), /expected one that is empty, got: none/, 'it is not attached yet');
     await machines.volumes.attach('i-c', volume);
+    const secondName = () => inside(home, 'i-c', 'readlink', '-e', '/dev/sdf');
+    assert.equal(await secondName(), '/dev/nvme1n1\n');
+    await mount('i-c');
     await start('i-c');
     assert.match(await source('i-c'), /^\/dev\/nvme1n1\[\/etcd\] +ext4/);
     assert.match(await source('i-c', 'etcd-discovery'), /^\/dev\/nvme1n1\[\/etcd-discovery\] +ext4/);
@@ -240,6 +263,7 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
     await machines.powerCut('i-c');
     await machines.boot(spec('c'));
     await consoleShows(machines, 'i-c', 'Multi-User System');
+    assert.equal(await secondName(), '/dev/nvme1n1\n');
     await start('i-c');
     await mount('i-c');
     assert.equal(await inside(home, 'i-c', 'cat', '/var/lib/etcd/member'), 'kept\n');
@@ -253,6 +277,11 @@ describe('machines', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
     const leave = 'umount /var/lib/etcd /var/lib/etcd-discovery /var/lib/zonewright/etcd-volume';
     await inside(home, 'i-d', 'sh', '-c', `${leave}; e2label /dev/nvme1n1 other`);
     await assert.rejects(mount('i-d'), /expected one that is empty, got: none/);
+    // Of two volumes with the label, neither is mounted.
+    await machines.volumes.attach('i-d', { id: 'vol-2', gib: 1, attachedAs: '/dev/sdg' });
+    const label = 'e2label /dev/sdf zonewright-etcd; mkfs.ext4 -q -L zonewright-etcd /dev/sdg';
+    await inside(home, 'i-d', 'sh', '-ec', label);
+    await assert.rejects(mount('i-d'), /expected one with the label .*got: \/dev\/nvme1n1 \/dev\/nvme2n1/);
     await machines.stop('i-d', 10);
     assert.ok(await eventually(5000, () => loopDevicesBelow(home).length === 0));
     await machines.remove('i-d');

@@ -39,7 +39,8 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const attach = async () => {
       await world.instances.settled(instanceId);
       if (record.state !== 'running' && record.state !== 'stopped') return;
-      await world.machines.volumes.attach(instanceId, { id, gib: Number(volume['size']) });
+      const attachedAs = call.params.get('Device') ?? undefined;
+      await world.machines.volumes.attach(instanceId, { id, gib: Number(volume['size']), attachedAs });
     };
     const fail = (error: unknown) => console.error(`Cannot attach ${id} to ${instanceId}`, error);
     setTimeout(() => void attach().catch(fail), world.delays.volumeMs).unref();
