@@ -1,10 +1,11 @@
 /**
  * Archives of recipes: what is in them and where they, and what bakes leave behind, lie in the zone store.
  *
- * An archive holds `recipe.json`, `install.sh`, `units/<unit>` and, below `root/`, each file at its place on the machine.
+ * An archive holds `recipe.json`, `install.sh`, `units/<unit>` and, below `root/`, each file and each empty folder at its
+ * place on the machine.
  */
 export interface ArchiveEntry {
-  /** Path in the archive, with forward slashes. */
+  /** Path in the archive, with forward slashes. That of an empty folder ends with one. */
   readonly path: string;
   readonly mode: number;
   readonly bytes: number;
@@ -18,11 +19,14 @@ export const ARCHIVE_FORMAT = 1;
 export const byPath = (a: ArchiveEntry, b: ArchiveEntry): number =>
   a.path < b.path ? -1 : a.path > b.path ? 1 : 0;
 
+/** Releases up to 0.2.0 listed "0000" and packed 0644. Their archives may still be stored under that digest. */
+const modeText = (mode: number): string => (mode === 0 ? 'none' : mode.toString(8).padStart(4, '0'));
+
 /** The text whose SHA-256 is the archive's digest: a line per entry, in order of path. */
 export function canonicalListing(entries: readonly ArchiveEntry[]): string {
   const lines = [...entries]
     .sort(byPath)
-    .map(({ path, mode, sha256 }) => `${mode.toString(8).padStart(4, '0')} ${sha256} ${path}\n`);
+    .map(({ path, mode, sha256 }) => `${modeText(mode)} ${sha256} ${path}\n`);
   return `zonewright-archive ${ARCHIVE_FORMAT}\n${lines.join('')}`;
 }
 

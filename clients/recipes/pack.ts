@@ -78,20 +78,21 @@ async function listEntries(
   hashes: FileHashes,
 ): Promise<readonly EntryToWrite[]> {
   const text = `${JSON.stringify(recipe, undefined, 2)}\n`;
-  const entries: EntryToWrite[] = [
-    {
-      path: 'recipe.json',
-      mode: 0o644,
-      bytes: Buffer.byteLength(text),
-      sha256: createHash('sha256').update(text).digest('hex'),
-      content: { text },
-    },
-  ];
+  const entries = [textEntry('recipe.json', 0o644, text)];
   for (const { path, file, mode } of sources) {
+    if (path.endsWith('/')) {
+      entries.push(textEntry(path, mode, ''));
+      continue;
+    }
     const sha256 = await hashes.of(file);
     entries.push({ path, mode, bytes: (await stat(file)).size, sha256, content: { file } });
   }
   return entries.sort(byPath);
+}
+
+function textEntry(path: string, mode: number, text: string): EntryToWrite {
+  const sha256 = createHash('sha256').update(text).digest('hex');
+  return { path, mode, bytes: Buffer.byteLength(text), sha256, content: { text } };
 }
 
 interface Packed {

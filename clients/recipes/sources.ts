@@ -1,11 +1,11 @@
-import type { Stats } from 'node:fs';
-import { readdir, realpath, stat } from 'node:fs/promises';
-import { basename, join, relative, sep } from 'node:path';
+import { realpath, stat } from 'node:fs/promises';
+import { basename, join, sep } from 'node:path';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { Recipe, RecipeFile, RecipeSources } from '../../domain/recipe.ts';
 import { together } from '../../domain/together.ts';
+import { entriesOf } from './file-tree.ts';
 import type { FileHashes } from './hashes.ts';
-import { impossible, type ArchiveSource } from './possible.ts';
+import { impossible, mustBeRunnable, type ArchiveSource } from './possible.ts';
 import { fetchRemoteFile } from './remote-file.ts';
 
 /** The image that a tool goes into. */
@@ -87,10 +87,13 @@ async function sourcesOf(
   installPath: string,
   options: SourceOptions,
 ): Promise<readonly ArchiveSource[]> {
-  const sources = await together(folder, [
+  const sources = await together(join(folder, 'recipe.yaml'), [
     ...files.map((file, at) => async () => {
       const from = await locate(file, `files[${at}]`, folder, options);
-      return entriesOf(from, `root${file.to}`, file.mode);
+      const entries = await entriesOf(from, file, `files[${at}]`);
+      // Tools and downloads are pinned, so the user could not correct them.
+      if (file.path !== undefined) await mustBeRunnable(entries, `files[${at}].path`);
+      return entries;
     }),
     ...units.map(({ path }, at) => async () => {
       const file = await inFolder(folder, path, `units[${at}].path`);
@@ -135,32 +138,3 @@ async function inFolder(folder: string, path: string, where: string, only?: 'fil
   if (found.isFile() || (found.isDirectory() && only === undefined)) return real;
   return refuse(only === undefined ? 'a plain file or a folder' : 'a plain file');
 }
-
-async function entriesOf(from: string, to: string, mode: string | undefined): Promise<ArchiveSource[]> {
-  const modeOf = (info: Stats) => (mode ? parseInt(mode, 8) : plainMode(info.mode));
-  const info = await stat(from);
-  if (!info.isDirectory()) return [{ path: to, file: from, mode: modeOf(info) }];
-  const names = await readdir(from, { recursive: true, withFileTypes: true });
-  const files = names
-    .filter((entry) => !entry.isDirectory())
-    .map((entry) => join(entry.parentPath, entry.name));
-  return Promise.all(
-    files.map(async (file) => {
-      const inner = relative(from, file).split(sep).join('/');
-      const real = await insideTree(from, file);
-      return { path: `${to}/${inner}`, file: real, mode: modeOf(await stat(real)) };
-    }),
-  );
-}
-
-async function insideTree(tree: string, file: string): Promise<string> {
-  const real = await realpath(file).catch(() => undefined);
-  const info = real === undefined ? undefined : await stat(real);
-  if (real?.startsWith(tree + sep) && info?.isFile()) return real;
-  throw new InvalidInput('recipe', [
-    { path: file, value: real ?? 'nothing', expected: 'a plain file inside the folder that is packed' },
-  ]);
-}
-
-/** Only whether it can be executed survives: the rest depends on who checked the folder out. */
-const plainMode = (mode: number): number => (mode & 0o100 ? 0o755 : 0o644);

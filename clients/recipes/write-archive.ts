@@ -1,5 +1,5 @@
 import { createHash, type Hash } from 'node:crypto';
-import { createReadStream, createWriteStream } from 'node:fs';
+import { constants, createReadStream, createWriteStream } from 'node:fs';
 import { Readable, Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
@@ -45,7 +45,19 @@ export async function writeArchive(
 }
 
 async function writeEntry(tar: Pack, { path, mode, bytes, sha256, content }: EntryToWrite): Promise<void> {
-  const header = { name: path, mode, size: bytes, mtime: new Date(0), uid: 0, gid: 0, uname: '', gname: '' };
+  const isFolder = path.endsWith('/');
+  const header = {
+    name: path,
+    // tar-stream takes the type from these bits, and without them would replace a mode of 0000 with its default.
+    mode: mode | (isFolder ? constants.S_IFDIR : constants.S_IFREG),
+    size: bytes,
+    mtime: new Date(0),
+    uid: 0,
+    gid: 0,
+    uname: '',
+    gname: '',
+  };
+  if (isFolder) return void tar.entry(header);
   const source =
     'text' in content ? Readable.from([Buffer.from(content.text)]) : createReadStream(content.file);
   const hash: Hash = createHash('sha256');

@@ -6,6 +6,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readFileSync,
+  realpathSync,
   rmSync,
   symlinkSync,
   utimesSync,
@@ -14,7 +15,7 @@ import {
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { after, beforeEach, test } from 'node:test';
 import { packRecipe } from '../../clients/recipes/pack.ts';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -203,6 +204,84 @@ test('a link that leads out of the folder is refused', async () => {
   const made = makeFolder(`${HEAD}files: [{to: /x, path: link}]`);
   symlinkSync('/etc/passwd', join(made, 'link'));
   await assert.rejects(packRecipe(made, options), /link.*stays inside the recipe folder/);
+});
+
+/** The issues of a recipe that packs `files`, after `prepare` has changed that folder. Paths are relative to it. */
+async function issuesOf(prepare: (files: string) => void): Promise<readonly string[]> {
+  const made = realpathSync(makeFolder(`${HEAD}files: [{to: /x, path: files}]`));
+  prepare(join(made, 'files'));
+  try {
+    await packRecipe(made, options);
+    return [];
+  } catch (error) {
+    assert.ok(error instanceof InvalidInput, String(error));
+    assert.match(error.message, /recipe\.yaml/);
+    return error.issues.map(
+      ({ value, expected }) => `${relative(join(made, 'files'), String(value))}: ${expected}`,
+    );
+  }
+}
+
+test('scripts in a Windows format are refused by name; other files may have CRLF', async () => {
+  const issues = await issuesOf((files) => {
+    writeFileSync(join(files, 'bom'), '\uFEFF#!/bin/sh\n', { mode: 0o755 });
+    writeFileSync(join(files, 'deep/python'), '#!/usr/bin/env python3\r\n', { mode: 0o755 });
+    writeFileSync(join(files, 'sourced'), '#!/bin/bash\r\n');
+    writeFileSync(join(files, 'module.py'), '#!/usr/bin/env python3\r\n');
+    writeFileSync(join(files, 'notes.txt'), 'text\r\n', { mode: 0o755 });
+    writeFileSync(join(files, 'heredoc'), '#!/bin/sh\ncat <<END\nHTTP/1.1 200 OK\r\nEND\n', { mode: 0o755 });
+  });
+  assert.match(
+    issues.toSorted().join('\n'),
+    /^bom: .*byte order mark.*\ndeep\/python: .*CRLF.*\nsourced: .*CRLF.*$/,
+  );
+});
+
+test('what cannot be packed from a folder is refused by name, all at once', async () => {
+  const issues = await issuesOf((files) => {
+    symlinkSync('nowhere', join(files, 'dangling'));
+    symlinkSync('.', join(files, 'loop'));
+    symlinkSync('../tool', join(files, 'outside'));
+    symlinkSync('a.conf', join(files, 'fine'));
+    execFileSync('mkfifo', [join(files, 'pipe')]);
+    writeFileSync(Buffer.concat([Buffer.from(`${files}/caf`), Buffer.from([0xe9])]), '');
+  });
+  assert.match(
+    issues.toSorted().join('\n'),
+    /^caf.: .*UTF-8\ndangling: .*that exists\nloop: a link to a plain file.*\noutside: .*inside the folder.*\npipe: .*pipe or device$/,
+  );
+});
+
+test('a destination that Linux cannot have is refused', async () => {
+  const to = (path: string): string => `${HEAD}files: [{to: "${path}", path: tool}]`;
+  await refused(to(`/${'é'.repeat(128)}`), 'files', /at most 255 bytes/);
+  await refused(to('/folder'.repeat(600)), 'files', /at most 4000 bytes/);
+  await refused(to('/a\\0b'), 'files', /NUL/);
+  await refused(to('/var/lock/x'), 'files', /a place that is kept/);
+});
+
+test('what file managers leave in a folder does not change the digest', async () => {
+  mkdirSync(join(folder, 'files/empty'));
+  const { digest } = await packRecipe(folder, options);
+  for (const name of ['.DS_Store', 'empty/.DS_Store', 'deep/Thumbs.db', 'desktop.ini'])
+    writeFileSync(join(folder, 'files', name), 'view settings');
+  writeFileSync(join(folder, 'files/._a.conf'), Buffer.from([0, 5, 0x16, 7, 0, 2]));
+  assert.equal((await packRecipe(folder, options)).digest, digest);
+});
+
+test('an empty folder is part of the digest, and may be named twice', async () => {
+  const made = makeFolder(`${HEAD}files: [{to: /x, path: files}, {to: /x/deep/empty, path: empty}]`);
+  mkdirSync(join(made, 'empty'));
+  const { digest } = await packRecipe(made, options);
+  for (const name of ['deep/empty', 'other']) mkdirSync(join(made, 'files', name));
+  assert.notEqual((await packRecipe(made, options)).digest, digest);
+});
+
+test('a recipe of plain files has the digest that 0.2.0 gave it', async () => {
+  assert.equal(
+    (await packRecipe(folder, options)).digest,
+    'd8b41c953f9182c26faf287b5b6df883e11500a72d2846d8a122fbcb0b3533c6',
+  );
 });
 
 test('two files for one place are refused', async () => {

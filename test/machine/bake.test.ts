@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  chmodSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -10,6 +11,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
@@ -37,6 +39,7 @@ const FAKES: Readonly<Record<string, string>> = {
   journalctl: 'printf "exec: no such file\\nMain process exited\\n"',
   // Something else has the lists the first time, as on a machine that has just booted.
   'apt-get':
+    '[ "$1" != install ] || [ ! -e "$CALLS.package" ] || . "$CALLS.package"; ' +
     'echo "$0 $*${http_proxy:+ by $http_proxy}" >> "$CALLS"; [ "$1" = update ] && mkdir "$CALLS.lists" 2>/dev/null || exit 0; echo "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 1 (apt-get)"; exit 100',
   'cloud-init': 'rm -rf "$ZONEWRIGHT_BAKE_ROOT"/var/lib/cloud/instance*; echo "$0 $*" >> "$CALLS"',
   'dpkg-query': 'for name; do :; done; [ "$name" = curl ] && printf "install ok installed"',
@@ -87,6 +90,10 @@ async function pack(install: string, more = ''): Promise<PackedRecipe> {
   writeFileSync(join(folder, 'run'), '#!/bin/sh\necho web 1.0\n');
   writeFileSync(join(folder, 'units/web.service'), '[Service]\nExecStart=/opt/web/run\n');
   writeFileSync(join(folder, 'install.sh'), `#!/bin/sh\nset -e\n${install}\n`);
+  return upload(folder);
+}
+
+async function upload(folder: string): Promise<PackedRecipe> {
   const packed = await packRecipe(folder, { cache: join(home, 'cache'), resolveTool: async () => '' });
   await uploadRecipe(store.client, BUCKET, packed);
   return packed;
@@ -101,7 +108,8 @@ async function runUserData(userData: string, root: string): Promise<readonly str
     return path;
   });
   const calls = join(root, 'calls');
-  const child = spawn('python3', [program, parameters], {
+  // A host's root may have any umask.
+  const child = spawn('sh', ['-c', 'umask 077; exec python3 "$@"', 'sh', program, parameters], {
     stdio: ['ignore', 'ignore', 'inherit'],
     env: {
       PATH: `${join(home, 'bin')}:${process.env['PATH']}`,
@@ -139,7 +147,9 @@ test('a bake installs what the recipe says, cleans the machine and powers it off
   assert.equal(statSync(join(root, 'opt/web/run')).mode & 0o777, 0o755);
   assert.ok(existsSync(join(root, 'etc/systemd/system/web.service')));
   assert.equal(calls.filter((call) => call === 'apt-get update -q').length, 2, 'its lock is waited for');
-  assert.ok(calls.includes('apt-get install -y -q --no-install-recommends jq'));
+  assert.ok(
+    calls.includes('apt-get install -y -q --no-install-recommends -oDpkg::Options::=--force-confold jq'),
+  );
   assert.ok(calls.includes('systemctl enable web.service'));
   assert.equal(calls.at(-1), 'systemctl poweroff');
 
@@ -150,6 +160,7 @@ test('a bake installs what the recipe says, cleans the machine and powers it off
     'var/lib/cloud/instances',
     'var/lib/apt/lists/deb_main_Packages',
     'var/log/journal/x',
+    'var/lib/zonewright-install',
   ]) {
     assert.ok(!existsSync(join(root, gone)), gone);
   }
@@ -183,18 +194,103 @@ test('a builder installs by the proxy of its recipe, and leaves none in the imag
   );
   const calls = await runUserData(bake('bake-proxy', packed), root);
   assert.equal((await bakeResult('bake-proxy')).ok, true, 'store and metadata are reached without it');
-  assert.ok(calls.includes(`apt-get install -y -q --no-install-recommends jq by ${url}`));
+  assert.ok(calls.some((call) => call.startsWith('apt-get install ') && call.endsWith(` jq by ${url}`)));
   const log = await store.get(bakeLogKey('bake-proxy', INSTANCE));
   assert.ok(
     log.includes(`by ${url} ${url} but for localhost,127.0.0.1,169.254.169.254,mirror.example.com`),
     log,
   );
-  // What is in /run is in memory.
-  const found = spawnSync('grep', ['-rl', '--exclude-dir=run', '--exclude=calls', url, root], {
+  const found = spawnSync('grep', ['-rl', '--exclude=calls', url, root], {
     encoding: 'utf8',
   });
   assert.deepEqual([found.status, found.stdout], [1, '']);
   await assert.rejects(pack('true', 'proxy: { url: "http://me:word@proxy" }'), /without user and password/);
+});
+
+/** A recipe with these `files`, whose folder has these files; a name that ends with a slash is an empty folder. */
+function packFiles(
+  files: string,
+  contents: Readonly<Record<string, string | Buffer>>,
+): Promise<PackedRecipe> {
+  const folder = mkdtempSync(join(home, 'recipe-'));
+  writeFileSync(join(folder, 'recipe.yaml'), `name: web\ninstanceType: t3.small\nfiles: ${files}\n`);
+  for (const [name, content] of Object.entries(contents)) {
+    mkdirSync(join(folder, name.endsWith('/') ? name : dirname(name)), { recursive: true });
+    if (!name.endsWith('/')) writeFileSync(join(folder, name), content);
+  }
+  return upload(folder);
+}
+
+const modeOf = (...path: string[]): string => (statSync(join(...path)).mode & 0o7777).toString(8);
+
+test('files arrive byte for byte, whatever they are called', async () => {
+  const names = [
+    ...['n'.repeat(249), 'n'.repeat(255), '日'.repeat(85), `${'d'.repeat(255)}/${'e'.repeat(255)}/f`],
+    ...[
+      'with space',
+      ' edges ',
+      'line\nbreak',
+      'back\\slash',
+      '-rf',
+      '*',
+      '$(x)',
+      'a=b',
+      '%s',
+      '..x',
+      'e\u0301',
+    ],
+    ...['a', 'a.zonewright', '.hidden', '._not-apple'],
+  ];
+  const contentOf = (name: string): Buffer =>
+    Buffer.concat([Buffer.from([0, 0xff, 13, 10]), Buffer.from(name)]);
+  const contents = Object.fromEntries(names.map((name) => [`app/${name}`, contentOf(name)]));
+  const root = makeRoot();
+  await runUserData(bake('bake-names', await packFiles('[{to: /opt/app, path: app}]', contents)), root);
+  assert.equal((await bakeResult('bake-names')).error, undefined);
+  for (const name of names)
+    assert.deepEqual(readFileSync(join(root, 'opt/app', name)), contentOf(name), name);
+  assert.equal(readdirSync(join(root, 'opt/app')).length, names.length);
+});
+
+test('empty folders are created, and modes are as written', async () => {
+  const files = `[{to: /var/lib/myapp, path: data, mode: "0640"}, {to: /opt/app, path: app}, {to: /var/tmp, path: data},
+    {to: /etc/closed, path: app/run, mode: "0000"}]`;
+  const empty = ['tmp', 'a/b', 'é', 'l'.repeat(100), 'l'.repeat(255)];
+  const contents = {
+    'data/': '',
+    'app/run': '',
+    ...Object.fromEntries(empty.map((name) => [`app/${name}/`, ''])),
+  };
+  const root = makeRoot();
+  chmodSync(join(root, 'var/tmp'), 0o1777);
+  await runUserData(bake('bake-folders', await packFiles(files, contents)), root);
+  assert.equal((await bakeResult('bake-folders')).error, undefined);
+  for (const name of empty) assert.deepEqual(readdirSync(join(root, 'opt/app', name)), [], name);
+  assert.deepEqual(
+    ['opt/app', 'opt/app/tmp', 'var/lib/myapp', 'var/tmp', 'etc/closed'].map((path) => modeOf(root, path)),
+    ['755', '755', '750', '1777', '0'],
+  );
+});
+
+test("the recipe's files and units replace those of packages, and links", async () => {
+  const root = makeRoot();
+  writeFileSync(
+    join(root, 'calls.package'),
+    `echo package >${root}/opt/web/new; mv ${root}/opt/web/new ${root}/opt/web/run`,
+  );
+  symlinkSync('../../ssh/sshd_config', join(root, 'etc/systemd/system/web.service'));
+  await runUserData(bake('bake-replace', await pack('true')), root);
+  const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+  assert.equal(read('opt/web/run'), '#!/bin/sh\necho web 1.0\n');
+  assert.match(read('etc/systemd/system/web.service'), /ExecStart/);
+  assert.equal(read('etc/ssh/sshd_config'), 'kept');
+});
+
+test('a file does not replace a folder of the machine, or a link to one', async () => {
+  const root = makeRoot();
+  symlinkSync('etc', join(root, 'bin'));
+  await runUserData(bake('bake-folder', await packFiles('[{to: /bin, path: tool}]', { tool: '' })), root);
+  assert.match((await bakeResult('bake-folder')).error ?? '', /\/bin": the machine has a folder there/);
 });
 
 /** More than fits into user data. */
