@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { failureOf, Frame } from './frame.ts';
+import { control, explain, failureOf, Frame } from './frame.ts';
 
 let frame: Frame;
 before(async () => {
@@ -23,6 +23,7 @@ const BAD: ReadonlyArray<readonly [what: string, input: unknown, path: string]> 
     { ...good, earlier: { runs: 1, pages: 1, sha256: '', startedAt: AT } },
     'earlier',
   ],
+  ['a reason past the limit', { ...good, reason: 'x'.repeat(10_001) }, 'reason'],
   ['an unknown key', { ...good, whenHold: 'refuse' }, 'whenHold'],
   ['an unknown key further in', { ...good, wait: { giveUpMs: 1, giveUp: 1 } }, 'wait.giveUp'],
 ];
@@ -68,4 +69,18 @@ test('an operation whose plan must be approved changes nothing before, also wher
     assert.match(failure.message, /^Cannot change anything: nobody has approved a plan yet/);
     assert.deepEqual(run.cloud.calls, ['record.write']);
   }
+});
+
+test('a control whose reason is past the limit is refused, and changes nothing', async () => {
+  const run = await frame.start('ToyZone', { approval: true });
+  await explain(run);
+  for (const [name, args] of [
+    ['pause', {}],
+    ['decide', { question: 'plan', choice: 'approve' }],
+  ] as const)
+    await assert.rejects(control(run, name, { ...args, reason: 'x'.repeat(10_001) }), (error: Error) =>
+      /limit of 10,000 characters/.test(String(error.cause)),
+    );
+  assert.equal((await explain(run)).paused, undefined);
+  await run.handle.terminate();
 });
