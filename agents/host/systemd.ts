@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
 /** What the join needs of systemd. */
@@ -7,7 +8,7 @@ export interface Systemd {
   /** Asks for units to be started, or restarted where they run; returns at once. */
   start(units: readonly string[]): Promise<void>;
   restart(units: readonly string[]): Promise<void>;
-  /** Has the join run once more after so long; instead of what was asked for before. */
+  /** Runs the join again after this long, and then daily until it succeeds. Replaces the previous schedule. */
   joinAgain(afterMs: number): Promise<void>;
   /** `active`, `activating`, `failed` …; of the units in the order given. */
   states(units: readonly string[]): Promise<readonly string[]>;
@@ -15,6 +16,12 @@ export interface Systemd {
 
 const run = promisify(execFile);
 const AGAIN = 'zonewright-join-again';
+/** When the first certificate is due for renewal, in seconds since the epoch. */
+export const RENEW_AT = '/run/zonewright-renew-at';
+/** Also restarts the join if the file is missing or damaged. */
+const JOIN_IF_DUE = `[ "$(date +%s)" -lt "$(cat ${RENEW_AT})" ] || exec systemctl restart --no-block zonewright-join.service`;
+/** systemd ignores a calendar time that has passed when the timer starts. */
+const MIN_DELAY_MS = 10_000;
 
 export const systemd: Systemd = {
   async enable(units) {
@@ -27,11 +34,20 @@ export const systemd: Systemd = {
     await run('systemctl', ['restart', '--no-block', ...units]);
   },
   async joinAgain(afterMs) {
-    // There is none after a boot, and none is left once it has elapsed.
+    const due = new Date(Date.now() + Math.max(afterMs, MIN_DELAY_MS));
+    await writeFile(RENEW_AT, `${Math.floor(due.getTime() / 1_000)}\n`);
+    // After a boot there is no timer to stop: the join runs at every boot and creates it here.
     await run('systemctl', ['stop', `${AGAIN}.timer`]).catch(() => undefined);
+    // Calendar times only: every `systemctl daemon-reload` restarts the countdown of an `--on-active` timer.
     await run('systemd-run', [
-      ...['--collect', `--unit=${AGAIN}`, `--on-active=${Math.ceil(afterMs / 1000)}s`],
-      ...['systemctl', 'restart', '--no-block', 'zonewright-join.service'],
+      '--collect',
+      `--unit=${AGAIN}`,
+      '--description=Certificate renewal check',
+      '--on-calendar=daily',
+      `--on-calendar=${due.toISOString().slice(0, 19).replace('T', ' ')} UTC`,
+      '/bin/sh',
+      '-c',
+      JOIN_IF_DUE,
     ]);
   },
   async states(units) {

@@ -1,8 +1,11 @@
 /** Each layer of a zone is broken in its turn: `zone health` names it first, and none before it. */
 import assert from 'node:assert/strict';
 import { before, suite, test } from 'node:test';
-import type { Machine } from '../system/machines.ts';
-import { until } from '../system/person.ts';
+import { RENEW_AT } from '../../agents/host/systemd.ts';
+import { DAY } from '../../domain/durations.ts';
+import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
+import { bornAt, inside, reboot, type Machine } from '../system/machines.ts';
+import { json, until } from '../system/person.ts';
 import { onlyIfSampled, sample } from '../sampling.ts';
 import { nft, send } from './mishaps.ts';
 import { illsOf } from './own-zone.ts';
@@ -45,6 +48,61 @@ suite('the health of a zone', { timeout: 2_400_000 }, () => {
   const heals = () => until('it to be healthy', 300, async () => (await illsOf(ZONE)).length === 0, 2_000);
   before(async () => {
     machines = await sharedZone();
+    await heals();
+  });
+
+  test('names the certificates that expire first', async () => {
+    const { certificates } = await json<{ certificates: ZoneCertificates }>('zone', 'health', ZONE);
+    assert.deepEqual(certificates.unchecked, []);
+    assert.deepEqual(certificates.earliest.map(({ kind }) => kind).toSorted(), [
+      'ca',
+      'machine',
+      'zone-proxy',
+    ]);
+    const expiresAt = Date.parse(certificates.earliest[0]?.expiresAt ?? '');
+    assert.equal(Math.round((expiresAt - Date.now()) / DAY), 365);
+  });
+
+  test('certificate renewal is checked daily, also after a daemon-reload and a reboot', async () => {
+    const worker = machines.get('worker-1') ?? assert.fail('worker-1');
+    const show = async (unit: string, property: string): Promise<string> =>
+      (await inside(worker, 'systemctl', 'show', '--value', '-p', property, unit)).trim();
+    const timer = (property: string): Promise<string> => show('zonewright-join-again.timer', property);
+    const joinRun = (): Promise<string> => show('zonewright-join.service', 'InvocationID');
+    const check = (): Promise<string> =>
+      inside(worker, 'systemctl', 'start', 'zonewright-join-again.service');
+    const dueInDays = async (): Promise<number> =>
+      Math.round((Number(await inside(worker, 'cat', RENEW_AT)) * 1_000 - Date.now()) / DAY);
+    const isScheduled = async (): Promise<boolean> =>
+      (await dueInDays()) === 243 && (await timer('SubState')) === 'waiting';
+    async function assertDaily(): Promise<void> {
+      await until('renewal to be scheduled', 120, () => isScheduled().catch(() => false), 500);
+      assert.equal(await timer('TimersMonotonic'), '');
+      assert.match(await timer('TimersCalendar'), /OnCalendar=\*-\*-\* 00:00:00/);
+      const nextText = await timer('NextElapseUSecRealtime');
+      const next = Number(await inside(worker, 'date', '--date', nextText, '+%s')) * 1_000;
+      assert.ok(next > Date.now() - 60_000 && next <= Date.now() + DAY, nextText);
+    }
+
+    await assertDaily();
+    await inside(worker, 'systemctl', 'daemon-reload');
+    await assertDaily();
+
+    const first = await joinRun();
+    await check();
+    await until('the check to end', 30, async () => (await timer('SubState')) === 'waiting', 200);
+    assert.equal(await show('zonewright-join-again.service', 'Result'), 'success');
+    assert.equal(await joinRun(), first, 'nothing is due');
+
+    await inside(worker, 'sh', '-c', `date +%s > ${RENEW_AT}`);
+    await check();
+    await until('the join to run again', 60, async () => (await joinRun()) !== first, 500);
+    await assertDaily();
+
+    const born = await bornAt(worker);
+    await reboot([worker]);
+    await until('it to boot', 120, async () => (await bornAt(worker).catch(() => born)) !== born, 500);
+    await assertDaily();
     await heals();
   });
 
