@@ -30,6 +30,8 @@ import { quotaOf } from '../../connections/service-quotas.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { inSpan, startTracing } from '../../connections/tracing.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
+import { releasePackage } from '../../toolchain/release.ts';
+import type { BuildContext } from '../../toolchain/tool.ts';
 import { serverPair } from '../agents/acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from '../agents/machine-fixture.ts';
 
@@ -144,6 +146,18 @@ test('a download of a recipe decides again after a redirect', async () => {
   const path = await fetchRemoteFile(`https://files.${HOST}/redirect`, sha256, means, 'files[0]');
   assert.equal(readFileSync(path, 'utf8'), 'file');
   assert.deepEqual(proxied, [`CONNECT files.${HOST}:443`]);
+});
+
+test('a download of a tool follows the same rules, and falls back to http_proxy', async () => {
+  delete process.env['HTTPS_PROXY'];
+  delete process.env['ZONEWRIGHT_RELEASE_DOWNLOADS'];
+  const sha256 = createHash('sha256').update('file').digest('hex');
+  const tool = releasePackage('tool', '1', () => [
+    { url: `https://tools.${HOST}/redirect`, sha256, to: 'tool' },
+  ]);
+  await tool.make(root.files.at('/tool'), { say: () => undefined } as unknown as BuildContext);
+  assert.equal(root.files.read('/tool/tool'), 'file');
+  assert.deepEqual(proxied, [`CONNECT tools.${HOST}:443`]);
 });
 
 test("the AWS clients of commands, a role's session and Service Quotas go through the proxy", async () => {
