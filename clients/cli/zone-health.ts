@@ -1,6 +1,7 @@
 /** `zonewright zone health` and `zone drift`: whether a zone works, and whether it is what it was made as. */
 import type { Command } from 'commander';
 import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
+import { expiryProblems } from '../../domain/pki/expiry.ts';
 import type { MachineRelease } from '../../domain/zone/releases.ts';
 import { table, verb, type Output } from '../terminal/output.ts';
 import { parseDuration } from './operation-options.ts';
@@ -30,32 +31,45 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   const { lookAtReleases } = await import('../overview/zone.ts');
   const { Looking } = await import('../overview/unseen.ts');
   const { releaseLines } = await import('../terminal/releases.ts');
+  const { readZoneCertificates } = await import('../zones/certificates.ts');
+  const { certificateLines } = await import('../terminal/certificates.ts');
   const { withTemporal } = await import('../../connections/session.ts');
   return withTemporal(async ({ client, context }) => {
     const manifest = await activeZone(name, context);
     const { zone, domain } = manifest;
-    const [found, releases] = await Promise.all([
+    const [found, releases, certificates] = await Promise.all([
       lookAtHealth(client, manifest),
       lookAtReleases(context, manifest, new Looking()),
+      readZoneCertificates(context, manifest),
     ]);
-    if (found === undefined) throw await noAnswer(zone, domain, releases ?? []);
+    const expired = expiryProblems(certificates, 'expired');
+    if (found === undefined) throw await noAnswer(zone, domain, releases ?? [], expired);
     const { layers } = found;
-    const healthy = layers.every(({ state }) => state === 'healthy');
+    const healthy = expired.length === 0 && layers.every(({ state }) => state === 'healthy');
     const rows = layers.flatMap(({ layer, state, problems: [first = '', ...others] }) => [
       [layer, state, first],
       ...others.map((problem) => ['', '', problem]),
     ]);
-    const text = [table(['layer', 'is', ''], rows), ...releaseLines(zone, releases ?? [])].join('\n');
-    output.result({ format: 'health/1', zone, healthy, layers, ...(releases && { releases }) }, text);
+    const text = [
+      table(['layer', 'is', ''], rows),
+      ...releaseLines(zone, releases ?? []),
+      ...certificateLines(certificates),
+      ...expired,
+    ].join('\n');
+    output.result(
+      { format: 'health/1', zone, healthy, layers, ...(releases && { releases }), certificates },
+      text,
+    );
     return healthy ? EXIT.done : EXIT.failed;
   });
 }
 
-/** Says which release each border runs, since one that is too old to answer looks like a dead one. */
+/** Says which release each border runs, since one that is too old to answer looks like a dead one. So does an expired certificate. */
 async function noAnswer(
   zone: string,
   domain: string,
   releases: readonly MachineRelease[],
+  expired: readonly string[],
 ): Promise<ClientError> {
   const { borderFix } = await import('../../domain/zone/border-needs.ts');
   const borders = releases.filter(({ role }) => role === 'border');
@@ -65,7 +79,8 @@ async function noAnswer(
     ? 'its border is too old to report health'
     : "the zone's Temporal worker is not responding";
   const expected = old ? `a newer border: run "${borderFix(zone)}"` : 'a border that is running';
-  return new ClientError(EXIT.failed, `Cannot look into ${domain}: ${reason}${running}`, {
+  const message = [`Cannot look into ${domain}: ${reason}${running}`, ...expired].join('; ');
+  return new ClientError(EXIT.failed, message, {
     expectation: `${expected}; "zonewright zone show ${zone}" says what can be seen without one`,
   });
 }

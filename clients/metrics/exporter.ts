@@ -5,6 +5,7 @@ import { Gauge, Registry } from 'prom-client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { Session } from '../../connections/session.ts';
 import { BackupMetrics } from './backups.ts';
+import { CertificateMetrics } from './certificates.ts';
 import { OperationMetrics } from './operations.ts';
 import { QueueMetrics } from './queues.ts';
 import { readTargets } from './targets.ts';
@@ -23,6 +24,7 @@ export class Exporter {
   });
   readonly #operations: OperationMetrics;
   readonly #backups: BackupMetrics;
+  readonly #certificates: CertificateMetrics;
   readonly #queues: QueueMetrics;
   readonly #session: Session;
   readonly #log: (line: string) => void;
@@ -32,6 +34,7 @@ export class Exporter {
     this.#session = session;
     this.#operations = new OperationMetrics(client);
     this.#backups = new BackupMetrics(context);
+    this.#certificates = new CertificateMetrics(context);
     this.#queues = new QueueMetrics(client);
     this.#log = log;
   }
@@ -41,6 +44,7 @@ export class Exporter {
     const texts = [
       await this.#collect('backups', this.#backups, () => this.#backups.update()),
       ...(await Promise.all([
+        this.#collect('certificates', this.#certificates, () => this.#certificates.update()),
         this.#collect('operations', this.#operations, () => this.#operations.update()),
         this.#collect('queues', this.#queues, () => this.#queues.update(this.#backups.zones)),
       ])),

@@ -1,5 +1,6 @@
 /** What is wrong with a zone, from what its machines, its cluster and its services say. */
 import type { ClusterState } from '../../domain/cluster.ts';
+import { expiryProblems, type ZoneCertificates } from '../../domain/pki/expiry.ts';
 import type { MachineView } from '../zones/machines.ts';
 import type { ZoneService } from './services.ts';
 
@@ -16,10 +17,12 @@ export function diagnose(
   machines: readonly MachineView[],
   cluster: ClusterState | undefined,
   services: readonly ZoneService[],
+  certificates?: ZoneCertificates,
 ): Diagnosed {
   // That the router of a machine which is off is silent says nothing more.
   const off = machines.filter(isOff).map(({ instanceId }) => `"${instanceId}"`);
   const problems = [
+    ...(certificates === undefined ? [] : expiryProblems(certificates, 'expired')),
     ...machines.flatMap((machine) => machineProblem(machine, cluster) ?? []),
     ...(cluster?.problems ?? []).filter((problem) => !off.some((id) => problem.includes(id))),
     ...services.flatMap(({ service, count, ready }) =>

@@ -3,6 +3,7 @@ import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import type { Question } from '../../domain/explain.ts';
 import type { ClusterState } from '../../domain/cluster.ts';
+import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { reachOf, type ZoneReach } from '../../domain/zone/reach.ts';
 import type { MachineRelease } from '../../domain/zone/releases.ts';
@@ -12,6 +13,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { withTemporal } from '../../connections/session.ts';
 import { backupsOf, retentionOf } from '../etcd/backups.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
+import { readZoneCertificates } from '../zones/certificates.ts';
 import { readEnvironment } from '../zones/environment.ts';
 import { readGroundIn } from '../services/ground.ts';
 import { diagnose, type Diagnosed } from './health.ts';
@@ -39,6 +41,8 @@ export interface ZoneOverview extends MachinesSeen, Partial<Diagnosed> {
   readonly versions: { readonly kubernetes: string; readonly etcd?: string };
   /** The release and capabilities of each machine; absent if AWS does not answer. */
   readonly releases?: readonly MachineRelease[];
+  /** When its certificates expire; absent unless the zone is active. */
+  readonly certificates?: ZoneCertificates;
   readonly addresses: ZoneReach;
   /** Whether the names of the environment lead to it; absent where the store does not answer. */
   readonly promoted?: boolean;
@@ -59,21 +63,23 @@ const MOST_OPERATIONS = 100;
 export async function lookOver(context: ZonewrightContext, manifest: ZoneManifest): Promise<ZoneOverview> {
   const looking = new Looking();
   const { zone, state, spec } = manifest;
-  const [{ machines, cluster }, ground, stored, names, watched, operations = []] = await Promise.all([
-    lookAtMachines(context, manifest, looking),
-    looking.at('services', () =>
-      withAws(context, (aws) => readGroundIn(aws, context.store.bucket, manifest)),
-    ),
-    looking.at('backups', () => Promise.all([backupsOf(context, zone), retentionOf(context, zone)])),
-    looking.at('names', async () => ({
-      promoted:
-        (await withAws(context, (aws) => readEnvironment(aws, context.store.bucket)))?.promoted === zone,
-    })),
-    looking.at('its watch', () => withTemporal(({ client }) => readWatch(client, zone))),
-    looking.at('operations', () =>
-      withTemporal(({ client }) => listOperations(client, { zone, limit: MOST_OPERATIONS })),
-    ),
-  ]);
+  const [{ machines, cluster }, ground, stored, names, watched, operations = [], certificates] =
+    await Promise.all([
+      lookAtMachines(context, manifest, looking),
+      looking.at('services', () =>
+        withAws(context, (aws) => readGroundIn(aws, context.store.bucket, manifest)),
+      ),
+      looking.at('backups', () => Promise.all([backupsOf(context, zone), retentionOf(context, zone)])),
+      looking.at('names', async () => ({
+        promoted:
+          (await withAws(context, (aws) => readEnvironment(aws, context.store.bucket)))?.promoted === zone,
+      })),
+      looking.at('its watch', () => withTemporal(({ client }) => readWatch(client, zone))),
+      looking.at('operations', () =>
+        withTemporal(({ client }) => listOperations(client, { zone, limit: MOST_OPERATIONS })),
+      ),
+      state === 'active' ? readZoneCertificates(context, manifest) : undefined,
+    ]);
   // What an operation brings or takes at this moment need not be whole; the operation says what is wrong with it.
   const settled = machines.filter(
     ({ machine }) =>
@@ -85,9 +91,10 @@ export async function lookOver(context: ZonewrightContext, manifest: ZoneManifes
   const services = ground === undefined ? [] : servicesOf(ground, cluster?.nodes);
   const [backups, retention] = stored ?? [];
   return {
-    ...(state === 'active' ? diagnose(settled, cluster, services) : {}),
+    ...(state === 'active' ? diagnose(settled, cluster, services, certificates) : {}),
     versions: { kubernetes: spec.kubernetes.version, etcd: COMPONENT_VERSIONS.etcd },
     ...(releases === undefined ? {} : { releases }),
+    ...(certificates === undefined ? {} : { certificates }),
     addresses: reachOf(manifest),
     ...{ machines, services, ...names },
     backups: {

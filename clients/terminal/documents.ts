@@ -10,6 +10,7 @@ import type { InstanceState } from '../../domain/services/instances.ts';
 import type { RecordedService } from '../../domain/services/record.ts';
 import type { Revision } from '../../domain/services/revisions.ts';
 import type { SecretVersion } from '../../domain/services/secret-versions.ts';
+import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
 import type { MachineRelease } from '../../domain/zone/releases.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import type { WatchState } from '../zones/watch.ts';
@@ -96,6 +97,8 @@ export interface Documents extends AccountDocuments, CertificateDocuments {
     readonly layers: readonly LayerHealth[];
     /** The release and capabilities of each machine; absent if AWS does not answer. */
     readonly releases?: readonly MachineRelease[];
+    /** When the zone's certificates expire. An expired one makes `healthy` false. */
+    readonly certificates: ZoneCertificates;
   };
   /** `zone watch`; the rules are absent once it has ended. */
   'watch/1': WatchState;

@@ -8,6 +8,7 @@ import { watchedLines } from '../zones/watch.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { Unseen } from '../overview/unseen.ts';
 import { printable, printableMessage } from '../../domain/printable.ts';
+import { certificateLines } from './certificates.ts';
 import { table } from './output.ts';
 import { releaseLines } from './releases.ts';
 import { questionLines } from './screen.ts';
@@ -23,6 +24,7 @@ export function zoneText(manifest: ZoneManifest, overview: ZoneOverview): string
     ...unseenLines(unseen),
     ...(machines.length > 0 ? ['', machinesTable(machines)] : []),
     ...releaseLines(manifest.zone, overview.releases ?? []),
+    ...(overview.certificates === undefined ? [] : certificateLines(overview.certificates)),
     ...(services.length > 0 ? ['', servicesTable(services)] : []),
     ...operationLines(overview),
     ...(problems.length > 0 ? ['', 'wrong:', ...problems.map((one) => `  ${printableMessage(one)}`)] : []),

@@ -20,6 +20,46 @@ tests:
               summary: What was written in zone03 in the last 1d 3h 0m 0s would be lost with it
               do: zonewright etcd backups zone03; zonewright etcd backup zone03
 
+  # The machine's warning begins after 1 hour and its last week after 3 hours. The proxy's certificate is short-lived but on time.
+  - name: a certificate that is not renewed, one that is, and one that cannot be read
+    interval: 1m
+    input_series:
+      - series: zonewright_certificate_expiry_timestamp_seconds{zone="zone03",kind="machine"}
+        values: 615600x300
+      - series: zonewright_certificate_warning_timestamp_seconds{zone="zone03",kind="machine"}
+        values: 3600x300
+      - series: zonewright_certificate_expiry_timestamp_seconds{zone="zone03",kind="zone-proxy"}
+        values: 518400x300
+      - series: zonewright_certificate_warning_timestamp_seconds{zone="zone03",kind="zone-proxy"}
+        values: 432000x300
+      - series: zonewright_certificates_unchecked{zone="zone04"}
+        values: 1x300
+    alert_rule_test:
+      - { alertname: CertificateExpiresSoon, eval_time: 59m }
+      - alertname: CertificateExpiresSoon
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: { zone: zone03, kind: machine, severity: ticket }
+            exp_annotations:
+              summary: A machine certificate of zone03 is close to its expiry
+              do: zonewright zone show zone03
+      - { alertname: CertificateExpiresThisWeek, eval_time: 2h }
+      - alertname: CertificateExpiresThisWeek
+        eval_time: 4h
+        exp_alerts:
+          - exp_labels: { zone: zone03, kind: machine, severity: page }
+            exp_annotations:
+              summary: A machine certificate of zone03 expires within 7 days, or has expired
+              do: zonewright zone show zone03
+      - { alertname: CertificatesUnchecked, eval_time: 59m }
+      - alertname: CertificatesUnchecked
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: { zone: zone04, severity: ticket }
+            exp_annotations:
+              summary: Some certificates of zone04 cannot be read, so their expiry is unknown
+              do: zonewright zone show zone04
+
   - name: an operation that asks is not called stuck; one that waits too long is
     interval: 1m
     input_series:

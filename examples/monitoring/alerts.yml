@@ -9,6 +9,33 @@ groups:
           summary: 'What was written in {{ $labels.zone }} in the last {{ $value | humanizeDuration }} would be lost with it'
           do: 'zonewright etcd backups {{ $labels.zone }}; zonewright etcd backup {{ $labels.zone }}'
 
+      # Renewal has failed, or the certificate is one that is not renewed automatically.
+      - alert: CertificateExpiresSoon
+        expr: >-
+          zonewright_certificate_expiry_timestamp_seconds - time()
+          and zonewright_certificate_warning_timestamp_seconds < time()
+        labels: { severity: ticket }
+        annotations:
+          summary: 'A {{ $labels.kind }} certificate of {{ $labels.zone }} is close to its expiry'
+          do: 'zonewright zone show {{ $labels.zone }}'
+
+      - alert: CertificateExpiresThisWeek
+        expr: >-
+          zonewright_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+          and zonewright_certificate_warning_timestamp_seconds < time()
+        labels: { severity: page }
+        annotations:
+          summary: 'A {{ $labels.kind }} certificate of {{ $labels.zone }} expires within 7 days, or has expired'
+          do: 'zonewright zone show {{ $labels.zone }}'
+
+      - alert: CertificatesUnchecked
+        expr: zonewright_certificates_unchecked > 0
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: 'Some certificates of {{ $labels.zone }} cannot be read, so their expiry is unknown'
+          do: 'zonewright zone show {{ $labels.zone }}'
+
       - alert: QuestionOpen
         expr: time() - zonewright_operation_question_timestamp_seconds > 3600
         labels: { severity: ticket }

@@ -12,9 +12,11 @@ import { stringify } from 'yaml';
 import { planActs, planChecks, planMeans } from '../../activities/acts/plans.ts';
 import { planStore } from '../../activities/cloud/stored-plan.ts';
 import { servicesRecordLooks } from '../../activities/looks/services-record.ts';
+import { createAuthority } from '../../activities/pki/authority.ts';
 import { findZoneImage } from '../../clients/images/source-image.ts';
 import type { Documents } from '../../clients/terminal/documents.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
+import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { reasonOf } from '../../domain/reasons/failure.ts';
 import { borderActivities } from '../../domain/zone/border-activities.ts';
@@ -22,6 +24,7 @@ import { workflowBundle } from '../../workers/bundle.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { inActivity } from '../activities/run-effect.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { proxyPair } from '../workers/zone-proxy-certificate.ts';
 import { realServer } from '../workflows/frame.ts';
 import { freshPerson } from './cli.ts';
 import { ranAs } from './in-process.ts';
@@ -148,6 +151,37 @@ test('zone health lists the releases beside the layers where a border answers', 
       ['0.2.0', '0.2.0', '0.2.0', '0.2.0'],
     );
   });
+});
+
+test('an expired certificate of an old machine makes zone show and zone health unhealthy', async (t) => {
+  const key = 'machines/AROARZPUZDIKPVQZND2TV:i-c78116762f604f292/certificates.json';
+  const document = JSON.parse(sample(`stored/store/${key.replace(':', '%3A')}`)) as {
+    certificates: Record<string, string>;
+  };
+  const authority = await createAuthority(authorityProfile('kubernetes', 'example.test'), 1);
+  document.certificates = { operator: proxyPair(authority, -1).cert };
+  const manifest = sample('stored/store/zones/zone03/manifest.json').replaceAll('zone03', 'zone06');
+  for (const [Key, Body] of [
+    [key, JSON.stringify(document)],
+    ['zones/zone06/manifest.json', manifest],
+  ])
+    await cloud.clients.s3.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body }));
+  const expired = /machine certificate operator of border-0 expired on /;
+  assert.match(
+    (await run(t, 'zone', 'show', 'zone03')).stdout,
+    new RegExp(`^wrong:\n  ${expired.source}`, 'm'),
+  );
+  assert.match((await run(t, 'zone', 'health', 'zone03')).stderr, expired);
+  const border = await Worker.create({
+    connection: temporal.nativeConnection,
+    taskQueue: zoneQueue('zone06'),
+    activities: {
+      'cluster.watch': async () => ({ layers: [{ layer: 'etcd', state: 'healthy', problems: [] }] }),
+    },
+  });
+  const { code, stdout } = await border.runUntil(run(t, 'zone', 'health', 'zone06'));
+  assert.match(stdout, /^machine +operator of border-0 +[\d-]{10} +expired$/m);
+  assert.equal(code, 1);
 });
 
 test('an activity that the border lacks fails without a retry, and names the fix', async () => {

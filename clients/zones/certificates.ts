@@ -1,0 +1,119 @@
+/**
+ * Reads when a zone's certificates expire. It asks the zone store and the zone proxy but no machine, so it works for machines
+ * of every release, and when an expired certificate has already cut the zone off.
+ */
+import { X509Certificate } from 'node:crypto';
+import { checkServerIdentity } from 'node:tls';
+import pMap from 'p-map';
+import { withAws, type AwsClients } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { hostOf, servedCertificate } from '../../connections/served-certificate.ts';
+import { readText } from '../../connections/zone-store.ts';
+import { machineCertificatesSchema } from '../../domain/machine-config.ts';
+import { certificateProfiles } from '../../domain/machines/certificates.ts';
+import {
+  earliestOfEachKind,
+  type CertificateKind,
+  type Validity,
+  type ZoneCertificates,
+} from '../../domain/pki/expiry.ts';
+import { machineFactsSchema } from '../../domain/pki/facts.ts';
+import { reasonOf } from '../../domain/reasons/failure.ts';
+import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
+import { parseStored, readStored } from '../../domain/stored.ts';
+import { certificatesStep } from '../../domain/zone/machine-steps.ts';
+import { machineNames, type ManifestEntry, type ZoneManifest } from '../../domain/zone/manifest.ts';
+
+/** A certificate, or a sentence that says why one could not be read. */
+type Finding = Validity | string;
+
+/** An S3 client has 50 connections. */
+const CONCURRENCY = 40;
+const PROXY_TIMEOUT_MS = 1_500;
+
+/** Never fails: what cannot be read is listed in `unchecked`. */
+export async function readZoneCertificates(
+  context: ZonewrightContext,
+  manifest: Pick<ZoneManifest, 'made'>,
+): Promise<ZoneCertificates> {
+  const [stored, proxy] = await Promise.all([
+    withAws(context, (aws) => storedCertificates(aws, manifest)).catch((error: unknown) => [
+      `machines and CAs: ${reasonOf(error)}`,
+    ]),
+    proxyCertificate(context),
+  ]);
+  const findings: readonly Finding[] = [...stored, ...proxy];
+  const certificates = findings.filter((finding) => typeof finding !== 'string');
+  return {
+    earliest: earliestOfEachKind(certificates, Date.now()),
+    unchecked: findings.filter((finding) => typeof finding === 'string'),
+  };
+}
+
+/** The signer's last answer to each machine holds the machine's certificates and those of the CAs. */
+async function storedCertificates(
+  aws: Pick<AwsClients, 's3'>,
+  manifest: Pick<ZoneManifest, 'made'>,
+): Promise<Finding[]> {
+  const entries = new Map(manifest.made.map((entry) => [entry.step, entry]));
+  const authorities = new Set<string>();
+  const read = async (machine: string): Promise<Finding[]> => {
+    const entry = entries.get(certificatesStep(machine));
+    // A machine that is still joining has no certificates yet.
+    if (entry?.ref?.id === undefined) return [];
+    const { bucket } = entry.plan as { readonly bucket: string };
+    const text = await readText(aws, bucket, entry.ref.id);
+    if (text === undefined) return [`${machine}: "${entry.ref.id}" is missing from the zone store`];
+    try {
+      return certificatesIn(text, machine, entry, authorities);
+    } catch (error) {
+      return [`${machine}: ${reasonOf(error)}`];
+    }
+  };
+  return (await pMap(machineNames(manifest), read, { concurrency: CONCURRENCY })).flat();
+}
+
+/** @param seen CA certificates that were already parsed; every machine has the same ones */
+function certificatesIn(text: string, machine: string, entry: ManifestEntry, seen: Set<string>): Validity[] {
+  const { certificates, authorities } = readStored(machineCertificatesSchema, text, `"${entry.ref?.id}"`);
+  const { facts } = parseStored(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
+  // Leaves out what may expire without harm: the bootstrap certificate, and those of services that have left the node.
+  const lasting = certificateProfiles(
+    parseStored(machineFactsSchema, facts, `the facts of ${machine}`),
+  ).filter(({ neededUntil }) => neededUntil === undefined);
+  const found = lasting.flatMap(({ id }) => {
+    const pem = certificates[id];
+    return pem === undefined ? [] : validityOf('machine', `${id} of ${machine}`, pem);
+  });
+  for (const [id, pem] of Object.entries(authorities)) {
+    if (pem === undefined || seen.has(pem)) continue;
+    found.push(validityOf('ca', `${id}-ca`, pem));
+    seen.add(pem);
+  }
+  return found;
+}
+
+function validityOf(kind: CertificateKind, name: string, pem: string): Validity {
+  const { validFrom, validTo } = new X509Certificate(pem);
+  return { kind, name, notBefore: Date.parse(validFrom), notAfter: Date.parse(validTo) };
+}
+
+/** Tries this computer first, because the address that borders dial may be reachable for them only. */
+async function proxyCertificate({ zoneProxy }: ZonewrightContext): Promise<Finding[]> {
+  if (zoneProxy === undefined) return [];
+  const { listen, address } = zoneProxy;
+  let reason = '';
+  for (const place of new Set([listen, address])) {
+    try {
+      const served = await servedCertificate(place, PROXY_TIMEOUT_MS);
+      // Another server may use the same port on this computer.
+      const mismatch = checkServerIdentity(hostOf(address), served);
+      if (mismatch !== undefined) throw mismatch;
+      const [notBefore, notAfter] = [Date.parse(served.valid_from), Date.parse(served.valid_to)];
+      return [{ kind: 'zone-proxy', name: address, notBefore, notAfter }];
+    } catch (error) {
+      reason = reasonOf(error);
+    }
+  }
+  return [`zone proxy at ${address}: ${reason}`];
+}

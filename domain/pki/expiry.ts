@@ -1,0 +1,69 @@
+/** When the certificates that a zone depends on expire, and from when that is a warning. */
+import { DAY } from '../durations.ts';
+
+export type CertificateKind = 'machine' | 'ca' | 'zone-proxy';
+
+export interface Validity {
+  readonly kind: CertificateKind;
+  /** `kubelet-client of worker-3`, `etcd-ca`, or the zone proxy's address. */
+  readonly name: string;
+  /** Milliseconds since the epoch. */
+  readonly notBefore: number;
+  readonly notAfter: number;
+}
+
+export interface CertificateExpiry {
+  readonly kind: CertificateKind;
+  /** `kubelet-client of worker-3`, `etcd-ca`, or the zone proxy's address. */
+  readonly name: string;
+  readonly expiresAt: string;
+  /** From then on its state is `expiring`. */
+  readonly warnAt: string;
+  readonly state: 'valid' | 'expiring' | 'expired';
+}
+
+export interface ZoneCertificates {
+  /** Of each kind, the certificate that expires first. The earliest comes first. */
+  readonly earliest: readonly CertificateExpiry[];
+  /** Certificates that could not be read, each with the reason. */
+  readonly unchecked: readonly string[];
+}
+
+/** CAs last ten years, and a warning that stays on for twenty months would be ignored. */
+const LONGEST_WARNING_MS = 90 * DAY;
+
+export function earliestOfEachKind(all: readonly Validity[], now: number): CertificateExpiry[] {
+  const sorted = all.toSorted((a, b) => a.notAfter - b.notAfter);
+  return [...Map.groupBy(sorted, ({ kind }) => kind).values()].flatMap(([first]) =>
+    first === undefined ? [] : expiryOf(first, now),
+  );
+}
+
+/** Renewal is due with a third of the lifetime left. With a sixth left, it has clearly failed. */
+function expiryOf({ kind, name, notBefore, notAfter }: Validity, now: number): CertificateExpiry {
+  const warnAt = notAfter - Math.min((notAfter - notBefore) / 6, LONGEST_WARNING_MS);
+  return {
+    kind,
+    name,
+    expiresAt: new Date(notAfter).toISOString(),
+    warnAt: new Date(warnAt).toISOString(),
+    state: now > notAfter ? 'expired' : now >= warnAt ? 'expiring' : 'valid',
+  };
+}
+
+const REMEDIES: Readonly<Record<CertificateKind, string>> = {
+  machine: 'check that the "pki" worker runs, then reboot or replace the machine',
+  ca: 'CAs are not renewed, so move to a new zone',
+  'zone-proxy': 'replace the files "zoneProxy.certFile" and "zoneProxy.keyFile"',
+};
+
+/** One sentence for each certificate in this state, with what to do about it. */
+export function expiryProblems({ earliest }: ZoneCertificates, state: 'expiring' | 'expired'): string[] {
+  const verb = state === 'expired' ? 'expired' : 'expires';
+  return earliest
+    .filter((certificate) => certificate.state === state)
+    .map(
+      ({ kind, name, expiresAt }) =>
+        `${kind} certificate ${name} ${verb} on ${expiresAt.slice(0, 10)}: ${REMEDIES[kind]}`,
+    );
+}
