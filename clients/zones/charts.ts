@@ -35,15 +35,13 @@ export async function renderChart(
       ...[...BUILT_IN_APIS, ...earlierApis, ...apis].map((api) => `--api-versions=${api}`),
       ...options,
     ]);
-  let documents = await render([], '--include-crds');
-  let definitions: FoundObject[] = [];
-  if (/^[^/]+(\/charts\/[^/]+)*\/crds\//.test(documents[0]?.origin ?? '')) {
-    // Only a count tells where crds/ ends: its files often have "# Source:" lines of their own.
-    const templates = await render([]);
-    definitions = objectsIn(documents.slice(0, documents.length - templates.length));
-    // Helm installs crds/ before it renders the templates.
-    documents = await render(definitions.flatMap(({ object }) => definedApis(object)));
-  }
+  const all = await render([], '--include-crds');
+  const templates = await render([]);
+  // Only a count tells where crds/ ends: its files often have "# Source:" lines of their own.
+  const definitions = objectsIn(all.slice(0, all.length - templates.length));
+  // Helm installs crds/ before it renders the templates.
+  const defined = definitions.flatMap(({ object }) => definedApis(object));
+  const documents = defined.length === 0 ? templates : await render(defined);
   const nameFor = nameGenerator(source.name);
   const annotated = documents.map((document) => ({ document, hook: hookOf(document.value) }));
   const hooksOf = (event: string): Hook<FoundObject>[] =>

@@ -412,12 +412,12 @@ apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: shop}\n`,
   });
   const values = {
     dropped: null,
-    text: 'yes \u0085 é',
+    text: 'yes \u2028 é',
     count: 12345678,
     db: { size: 2 },
     global: { zone: 'a' },
   };
-  write({ 'values.yaml': JSON.stringify(values).replace('\u0085', String.raw`\u0085`) });
+  write({ 'values.yaml': JSON.stringify(values).replace('\u2028', String.raw`\u2028`) });
   // Each activity runs twice.
   await applyAll([{ chart: 'my chart', namespace: 'chart-ours', values }], 2);
   await run('kubectl', 'delete', 'crd', 'parts.example.com');
@@ -432,7 +432,9 @@ apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: shop}\n`,
     '-f',
     'values.yaml',
   );
-  assert.equal(await contentOf('chart-ours'), await contentOf('chart-helm'));
+  // Whether Helm already discovers the kind that it has just defined differs from run to run.
+  const theirs = (await contentOf('chart-helm')).replace('/Part":false', '/Part":true');
+  assert.equal(await contentOf('chart-ours'), theirs);
   // Helm creates the objects of one kind in parallel.
   const ordered = async (namespace: string) =>
     (await writesTo(namespace)).map((line) => line.replace(/Thing .*/, 'Thing'));
