@@ -58,7 +58,7 @@ test('Slack has the sentence, the operation and its link, and nobody is called b
   const request = ['POST', '/services/T/B/hidden', 'application/json'];
   assert.deepEqual(
     heard,
-    texts.map((text) => [...request, { text }]),
+    texts.map((text) => [...request, { text, parse: 'none', link_names: false }]),
   );
   assert.deepEqual(await sendTest(receivers, 'prod'), [{ name: 'team', error: 'it answered 404' }]);
 });

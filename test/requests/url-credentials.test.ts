@@ -20,11 +20,12 @@ import { prepareUpdateZone } from '../../clients/requests/update-zone.ts';
 import { uiLink } from '../../connections/contexts.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { emptyRecord, servicesRecordKey } from '../../domain/services/record.ts';
-import { manifestKey } from '../../domain/zone/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
+import { activeZone } from '../decisions/zones.ts';
 import { recordedService } from '../domain/recorded-service.ts';
-import { activeZone, zoneSpec } from '../domain/zone-fixtures.ts';
+import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 
 const AT = '2026-02-01T11:00:00.000Z';
@@ -81,6 +82,12 @@ function written(name: string, document: object): string {
 const put = (Key: string, document: unknown): Promise<unknown> =>
   cloud.clients.s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body: JSON.stringify(document) }));
 
+async function putZone(changes: object): Promise<ZoneManifest> {
+  const { manifest: zone = assert.fail() } = activeZone(changes);
+  await put(manifestKey(zone.zone), { ...zone, createdAt: AT, imageId: cloud.front.sourceImageId });
+  return zone;
+}
+
 const refusal = (message: RegExp) => (error: unknown) => {
   assert.ok(error instanceof InvalidInput, String(error));
   assert.match(error.message, message);
@@ -126,8 +133,7 @@ test("a private chart is rendered, and its credential is neither in the request 
 test('a zone is updated from the file that it was created from, whichever release stored it', async () => {
   const [url = ''] = privateUrls();
   for (const chart of [`http://${host()}/a.tgz`, url]) {
-    const zone = { ...activeZone(withChart(chart), AT), imageId: cloud.front.sourceImageId };
-    await put(manifestKey(zone.zone), zone);
+    const zone = await putZone(withChart(chart));
     warnings.length = 0;
     const { input } = await prepareUpdateZone(
       sources,
@@ -146,11 +152,7 @@ test('a service is refused a new credential, and keeps running with one that it 
     containers: [{ name: 'app', image: 'app:1', port: 80, environment: { DATABASE } }],
   });
   const old = service('postgres://ada:earlier@db/shop');
-  const zone = activeZone({}, AT);
-  const made = zone.made.map((one) =>
-    one.kind === 'node-admission' ? { ...one, plan: { instanceId: one.step, labels: {} } } : one,
-  );
-  await put(manifestKey('zone03'), { ...zone, made });
+  await putZone({});
   await put(servicesRecordKey('zone03'), {
     ...emptyRecord('zone03', AT, AT),
     services: { web: recordedService('web', old) },
