@@ -28,10 +28,11 @@ export function startOf(backup: BackupDates, all: readonly BackupDates[]): strin
   return agrees ? claim.startedAt : new Date(start).toISOString();
 }
 
-/** The median outvotes one wrong clock. No backup begins after it was stored, whatever the other two say. */
+/** No backup begins after it was stored. An earlier date in its claim is overruled only if the border agrees with the store. */
 function votedStart({ claim, snapshot, storedAt }: BackupDates): number {
   if (claim === undefined || snapshot === undefined) return storedAt;
-  return Math.min(storedAt, Math.max(Date.parse(claim.startedAt), Date.parse(snapshot.startedAt)));
+  const borderAgrees = Date.parse(snapshot.startedAt) > storedAt - CLOCK_TOLERANCE_MS;
+  return borderAgrees ? storedAt : Math.min(storedAt, Date.parse(claim.startedAt));
 }
 
 /** True if it holds a later etcd revision than a backup with a later, confirmed date. Revisions grow even across a restore. */

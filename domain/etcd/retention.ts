@@ -69,7 +69,9 @@ export function planRetention(
     if (pin !== undefined) keep(one, `pinned by ${pin.actor}`);
     if (one === newest) keep(one, 'newest proven');
     if (one.state === 'under way' || one.state === 'unreadable') keep(one, one.state);
-    const isLater = newest === undefined || one.startedAt > newest.startedAt;
+    const isLater =
+      newest === undefined ||
+      (Date.parse(one.startedAt) >= Date.parse(newest.startedAt) && one.state !== 'proven');
     if (isFuture(one)) keep(one, 'dated in the future');
     else if (isLater && one.state !== 'under way' && one.state !== 'abandoned')
       keep(one, 'newer than any proven');

@@ -341,7 +341,7 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
       const [key, startedAt] = [keys.snapshot('1-1'), `2026-01-0${day}T00:00:00.000Z`];
       const origin = { zone: 'zone05', domain: 'zone05.example.com', zoneCreatedAt: startedAt };
       await put(keys.claim, { format: 1, ...origin, backup: claimed, actor: 'alice', startedAt });
-      await put(keys.record, { ...good, backup, key, versionId: 'v' });
+      await put(keys.record, { ...good, backup, key, versionId: 'v', startedAt });
       const object = { key, versionId, sha256: good.sha256, bytes: good.bytes };
       const times = { startedAt, endedAt: startedAt };
       const proof = { format: 1, backup, operation: backup, verdict: 'proven', checks: [], etcd: '3' };
