@@ -142,16 +142,6 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...str
     ...taken,
   },
   {
-    when: 'its deadlines are further away than any date',
-    input: {
-      questionDeadlineMs: Number.MAX_SAFE_INTEGER,
-      options: { giveUpSeconds: Number.MAX_SAFE_INTEGER, progressSeconds: Number.MAX_SAFE_INTEGER },
-    },
-    asks: { canary: 'continue' },
-    then: 'done',
-    ...taken,
-  },
-  {
     ...{ when: 'aborted while Prometheus is asked', aborted: 'service.gate' },
     ...{ asks: { canary: 'continue' }, then: 'Aborted' },
   },

@@ -9,6 +9,7 @@ import type { Generation } from '../../domain/services/record.ts';
 import { planRoll, rollOptionsSchema, rollText, type RollRequest } from '../../domain/services/roll.ts';
 import { serviceSchema } from '../../domain/services/service.ts';
 import { servicesSchema } from '../../domain/services/spec.ts';
+import { parseStored } from '../../domain/stored.ts';
 import { someWorkers } from './workers.ts';
 
 const specOf = (strategy?: object, count = 8) => {
@@ -59,7 +60,7 @@ test('a gate that nobody could answer is refused', () => {
 
 test('a recorded gate with a password opens without it, and is not rolled', () => {
   const gate = { query: 'errors', below: 1, prometheus: 'http://reader:hunter2@10.0.0.9:9090' };
-  const spec = serviceSchema.parse({ ...specOf(), strategy: { gate } });
+  const spec = parseStored(serviceSchema, { ...specOf(), strategy: { gate } }, 'a record');
   assert.doesNotMatch(JSON.stringify(spec), /hunter2/);
   assert.throws(
     () => planRoll({ ...request(), spec }),

@@ -1,7 +1,9 @@
 import { Runtime } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { LONGEST_MS } from '../../domain/durations.ts';
 import type { Explanation } from '../../domain/explain.ts';
+import { keptScheduleSchema, scheduleOptions } from '../../domain/schedules.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import { asked, control, eventually, explain, failureOf, Frame, untilStep, type Run } from './frame.ts';
 
@@ -113,6 +115,35 @@ test('a deadline that ends an attempt at work says what the one before has found
   held.release();
   assert.equal(type, 'GaveUp');
   assert.match(message, /^Gave up waiting for the toy to settle after .*: toy.settled: NotYet/);
+});
+
+test('deadlines and intervals of any length neither fire at once nor block an operation', async () => {
+  const forever = Number.MAX_SAFE_INTEGER;
+  const input = {
+    approval: true,
+    questionDeadlineMs: forever,
+    wait: { giveUpMs: forever, progressMs: forever },
+  };
+  const run = await frame.start('ToyZone', input, (cloud) =>
+    cloud.fail('toy.settled', { type: 'NotYet', retryable: true, nextDelayMs: 100, times: 3 }),
+  );
+  const { id, askedAt, deadline } = await asked(run);
+  assert.equal(Date.parse(deadline) - Date.parse(askedAt), LONGEST_MS);
+  await control(run, 'decide', { question: id, choice: 'approve' });
+  await run.handle.result();
+  assert.equal(run.cloud.count('toy.settled'), 4);
+  const kept = keptScheduleSchema.parse({
+    id: 'rare',
+    format: 1,
+    type: 'ToyZone',
+    zone: 'zone03',
+    everyMs: LONGEST_MS,
+    input: {},
+  });
+  const schedule = await frame.env.client.schedule.create(scheduleOptions(kept));
+  const { info } = await schedule.describe();
+  assert.ok((info.nextActionTimes[0]?.getTime() ?? 0) > Date.now());
+  await schedule.delete();
 });
 
 test('a bug undoes nothing, also when a step fails beside it', async () => {
