@@ -5,6 +5,7 @@ import { type Agents, agentsOf, unitName } from '../../domain/machines/agent.ts'
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
+import { minorOf } from '../../domain/zone/versions.ts';
 
 /** What takes a while and needs no certificate: started while the join waits for those. */
 export const EARLY: Readonly<Partial<Record<MachineRole, readonly string[]>>> = {
@@ -21,14 +22,21 @@ export function unitsOf(config: Pick<MachineConfig, 'role'>, agents: Agents = AG
   return [...before, ...SERVER_UNITS[config.role], ...after];
 }
 
-/** Units that must be restarted to know of a renewed certificate: servers and the other agents read theirs anew. */
-export const readingOnce = (
-  config: Pick<MachineConfig, 'role'>,
+/** Units that must be restarted to know of a renewed certificate: the other servers and agents reload theirs. */
+export function readingOnce(
+  config: Pick<MachineConfig, 'role' | 'cluster'>,
   agents: Agents = AGENTS,
-): readonly string[] =>
-  agentsOf(config, agents).flatMap(([name, agent]) =>
+): readonly string[] {
+  const ofAgents = agentsOf(config, agents).flatMap(([name, agent]) =>
     agent.readsCertificatesOnce === true ? [unitName(name, agent)] : [],
   );
+  // Before 1.36 a kubelet serves its old certificate to clients that dial its IP address, as the API server does:
+  // https://github.com/kubernetes/kubernetes/pull/133654. Pods keep running while it restarts.
+  const version = config.cluster.versions['kubernetes'];
+  const kubeletReloads = version !== undefined && minorOf(version) >= 36;
+  const servers = SERVER_UNITS[config.role].filter((unit) => unit === 'kubelet.service' && !kubeletReloads);
+  return [...servers, ...ofAgents];
+}
 
 /** What must answer 200 on the machine itself before it calls itself ready. */
 export function probesOf({ role }: Pick<MachineConfig, 'role'>): readonly string[] {
