@@ -1,21 +1,30 @@
 import { BASE_PACKAGES, debianRoot } from './base-root.ts';
 
-/** What Debian's image for EC2 has beside them, as far as a zone's machine meets it. */
+/**
+ * The packages of Debian 12's EC2 image that affect booting, disks, mounts and the network: see
+ * `config_space/12/package_config` in Debian's debian-cloud-images.
+ */
 const OF_EC2 = [
+  // Its udev rules give each EBS volume a second name, such as /dev/sdf.
+  'amazon-ec2-utils',
   'cloud-guest-utils',
+  'cloud-initramfs-growroot',
   'e2fsprogs',
   'fdisk',
+  // Mounts /run with noexec.
   'initramfs-tools',
   'libnss-myhostname',
-  'libnss-resolve',
   'libpam-systemd',
   'linux-image-cloud-amd64',
   // Without it cloud-init calls every boot a failure.
   'locales',
+  'netbase',
   'netplan.io',
+  'polkitd',
   'sudo',
   'systemd-resolved',
   'unattended-upgrades',
+  'zstd',
 ];
 
 /** As `base-root`, for a machine with a kernel of its own. */

@@ -5,8 +5,8 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { obtain } from '../../../toolchain/index.ts';
-import type { Disk } from './disk.ts';
-import { MAC } from './surroundings.ts';
+import { SERIALS, type Disk } from './disk.ts';
+import type { Instance } from './surroundings.ts';
 
 const FIRMWARE = 'ec2e1916-9099-7caf-fd21-012345abcdef';
 const COMMAND_LINE = [
@@ -26,12 +26,22 @@ const ACCELERATION = /^flags.* (vmx|svm) /m.test(readFileSync('/proc/cpuinfo', '
 export interface Computer {
   /** What the machine has said since it was switched on. */
   console(): string;
+  isOff(): boolean;
+  /** Plugs the data volume in, as AttachVolume does. */
+  attachVolume(): void;
   /** Presses the power button, as EC2 does to stop an instance, and waits until it is off. */
   stop(): Promise<void>;
   kill(): void;
 }
 
-export async function switchOn(folder: string, { image, kernel, initrd }: Disk): Promise<Computer> {
+const VOLUME = `nvme,drive=d1,serial=${SERIALS.data},addr=7`;
+
+export async function switchOn(
+  folder: string,
+  { image, volume, kernel, initrd }: Disk,
+  { macAddress }: Instance,
+  { withVolume = false } = {},
+): Promise<Computer> {
   const [log, monitor] = [join(folder, 'console'), join(folder, 'monitor')];
   const child: ChildProcess = spawn(
     await obtain('qemu'),
@@ -43,15 +53,19 @@ export async function switchOn(folder: string, { image, kernel, initrd }: Disk):
       ...['-smbios', 'type=0,vendor=Amazon EC2,version=1.0'],
       ...['-smbios', `type=1,manufacturer=Amazon EC2,product=m6i.large,serial=${FIRMWARE},uuid=${FIRMWARE}`],
       ...['-drive', `if=none,id=d0,file=${image},format=raw,cache=unsafe,discard=unmap`],
-      ...['-device', 'nvme,drive=d0,serial=vol0123456789abcdef0,addr=4'],
+      ...['-device', `nvme,drive=d0,serial=${SERIALS.root},addr=4`],
+      ...['-drive', `if=none,id=d1,file=${volume},format=raw,cache=unsafe,discard=unmap`],
+      ...(withVolume ? ['-device', VOLUME] : []),
       ...['-netdev', 'tap,id=n0,ifname=tap0,script=no,downscript=no'],
-      ...['-device', `virtio-net-pci,netdev=n0,mac=${MAC},addr=5`, '-device', 'virtio-rng-pci'],
+      ...['-device', `virtio-net-pci,netdev=n0,mac=${macAddress},addr=5`, '-device', 'virtio-rng-pci'],
     ],
     { stdio: ['ignore', 'inherit', 'inherit'] },
   );
   const off = once(child, 'exit');
   return {
     console: () => readFileSync(log, 'utf8'),
+    isOff: () => child.exitCode !== null,
+    attachVolume: () => void connect(monitor).end(`device_add ${VOLUME}\n`),
     async stop() {
       if (child.exitCode !== null) return;
       connect(monitor).end('system_powerdown\n');

@@ -1,28 +1,27 @@
-/** The zone's image on a disk of its own, baked by the product's own program in the root of a Debian for EC2. */
-import { copyFileSync, globSync, mkdirSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
+/** A disk like Debian's image for EC2, and an empty data volume. */
+import {
+  copyFileSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
-import { parse } from 'yaml';
-import { bundleAgents } from '../../../clients/recipes/bundle-agents.ts';
-import { packRecipe } from '../../../clients/recipes/pack.ts';
-import { uploadRecipe } from '../../../clients/recipes/upload.ts';
-import { bakeResultKey } from '../../../domain/archive.ts';
-import { bakeResultSchema } from '../../../domain/bake-result.ts';
-import { bakeUserData } from '../../../machine/bake-user-data.ts';
 import { run } from '../../../sandbox/network/commands.ts';
-import { obtain, SANDBOX_KUBERNETES, type ToolName } from '../../../toolchain/index.ts';
-import { BUCKET, REGION } from '../../machine/stand-ins.ts';
+import { obtain } from '../../../toolchain/index.ts';
 import type { Surroundings } from './surroundings.ts';
 
-const RECIPE = join(import.meta.dirname, '../../../examples/images/zone');
+export const GIB = 2 ** 30;
+export const SERIALS = { root: 'vol0123456789abcdef0', data: 'vol0da7ada7ada7ada7a' } as const;
 
 /** What Debian's image for EC2 has, and no package brings. */
 const AS_ON_EC2: Readonly<Record<string, string>> = {
+  'etc/default/locale': 'LANG=C.UTF-8\n',
+  'etc/machine-id': '',
   'etc/fstab': 'LABEL=root / ext4 rw,discard,errors=remount-ro,x-systemd.growfs 0 1\n',
-  'etc/netplan/90-default.yaml': `network:
-  version: 2
-  ethernets:
-    all-en: { match: { name: en* }, dhcp4: true, dhcp4-overrides: { use-domains: true } }
-`,
   'etc/cloud/cloud.cfg.d/01_debian_cloud.cfg': `manage_etc_hosts: true
 system_info:
   default_user: { name: admin, sudo: ['ALL=(ALL) NOPASSWD:ALL'], shell: /bin/bash, lock_passwd: True }
@@ -32,6 +31,7 @@ system_info:
 export interface Disk {
   readonly root: string;
   readonly image: string;
+  readonly volume: string;
   readonly kernel: string;
   readonly initrd: string;
 }
@@ -48,15 +48,20 @@ export async function makeDisk(folder: string, surroundings: Surroundings): Prom
     '--xattrs',
     '--xattrs-include=*',
   ]);
-  await bake(root, surroundings);
+  imitateEbs(root);
+  await run('chroot', [root, 'systemctl', 'enable', 'systemd-networkd.service']);
   await putContainerRuntime(root);
   const environment = Object.entries(surroundings.environment).map(([name, value]) => `${name}=${value}\n`);
-  const files = { ...AS_ON_EC2, 'etc/environment': environment.join('') };
+  const files = {
+    ...AS_ON_EC2,
+    'etc/environment': environment.join(''),
+    // Generating an RSA key is slow without acceleration.
+    'etc/cloud/cloud.cfg.d/90-test.cfg': 'ssh_genkeytypes: [ed25519]\n',
+  };
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(root, path)), { recursive: true });
-    writeFileSync(join(root, path), text, { mode: 0o600 });
+    writeFileSync(join(root, path), text);
   }
-  await run('chmod', ['644', join(root, 'etc/environment'), join(root, 'etc/fstab')]);
   rmSync(join(root, 'etc/resolv.conf'), { force: true });
   symlinkSync('../run/systemd/resolve/stub-resolv.conf', join(root, 'etc/resolv.conf'));
   const [kernel, initrd] = ['vmlinuz', 'initrd.img'].map((name) => {
@@ -64,15 +69,18 @@ export async function makeDisk(folder: string, surroundings: Surroundings): Prom
     copyFileSync(found, join(folder, name));
     return join(folder, name);
   }) as [string, string];
-  return { root, kernel, initrd, image: await partitioned(folder, root) };
+  const volume = join(folder, 'volume');
+  writeFileSync(volume, '');
+  truncateSync(volume, GIB);
+  return { root, kernel, initrd, volume, image: await partitioned(folder, root) };
 }
 
-/** Eight gigabytes, of which the machine finds three in use, as in an image that is smaller than its disk. */
+/** Four gigabytes, of which the machine finds three in use, as in an image that is smaller than its disk. */
 async function partitioned(folder: string, root: string): Promise<string> {
   const image = join(folder, 'disk');
   writeFileSync(image, '');
-  truncateSync(image, 8 * 2 ** 30);
-  const size = 3 * 2 ** 30;
+  truncateSync(image, 4 * GIB);
+  const size = 3 * GIB;
   const type = '4F68BCE3-E8CD-4DB1-96E7-FBCAF984B709';
   await run('sfdisk', ['-q', image], {
     input: `label: gpt\nstart=2048, size=${size / 512}, type=${type}, name=root\n`,
@@ -84,38 +92,24 @@ async function partitioned(folder: string, root: string): Promise<string> {
 
 /** What the recipe takes from official releases on EC2, and cannot download here. */
 async function putContainerRuntime(root: string): Promise<void> {
+  const profile = join(root, 'etc/zonewright/profile.d');
+  mkdirSync(profile, { recursive: true });
+  writeFileSync(join(profile, 'container-runtime'), 'debian\n');
   const folder = dirname(await obtain('official-containerd'));
   for (const name of ['containerd', 'containerd-shim-runc-v2', 'ctr'])
     copyFileSync(join(folder, name), join(root, 'usr/bin', name));
 }
 
-async function bake(root: string, { store }: Surroundings): Promise<void> {
-  // No release can be reached from here: see `putContainerRuntime`.
-  const profile = join(root, 'etc/zonewright/profile.d');
-  mkdirSync(profile, { recursive: true });
-  writeFileSync(join(profile, 'container-runtime'), 'debian\n');
-  const resolveTool = async (name: string) =>
-    name === 'zonewright-agents' ? bundleAgents() : obtain(name as ToolName, { pinned: true });
-  const packed = await packRecipe(RECIPE, { resolveTool, kubernetes: SANDBOX_KUBERNETES });
-  await uploadRecipe(store.client, BUCKET, packed);
-  const [bakeId, attempt] = ['a'.repeat(64), 'kernel'];
-  const userData = bakeUserData({ ...packed, bakeId, attempt, region: REGION, bucket: BUCKET });
-  const { write_files: files } = parse(userData) as { write_files: { path: string; content: string }[] };
-  const program = ['.py', '.json'].map((ending) => {
-    const path = `/var/tmp/bake${ending}`;
-    writeFileSync(join(root, path), files.find((file) => file.path.endsWith(ending))?.content ?? '');
-    return path;
-  });
-  // Nothing runs in there: systemd only enables, and there is no machine to power off.
-  const environment = [
-    'PATH=/usr/sbin:/usr/bin:/sbin:/bin',
-    'SYSTEMD_OFFLINE=1',
-    'ZONEWRIGHT_POWER_OFF=true',
-  ];
-  const command = ['env', '-i', ...environment, `AWS_ENDPOINT_URL=${store.endpoint}`, 'python3', ...program];
-  const said = await run('chroot', [root, ...command]);
-  const result = bakeResultSchema.parse(JSON.parse(await store.get(bakeResultKey(bakeId, attempt))));
-  if (!result.ok) throw new Error(`Cannot bake: ${result.error}\n${said.slice(-4000)}`);
-  // In memory on a machine that runs.
-  for (const path of [...program, '/run/zonewright']) rmSync(join(root, path), { recursive: true });
+/**
+ * Makes the udev rules of amazon-ec2-utils apply to QEMU's NVMe controller. That has another model name than EBS, and does not tell
+ * the name that a volume was attached as, so a stand-in for `ebsnvme-id` goes by the serial number.
+ */
+function imitateEbs(root: string): void {
+  const rules = 'udev/rules.d/70-ec2-nvme-devices.rules';
+  const text = readFileSync(join(root, 'usr/lib', rules), 'utf8');
+  writeFileSync(join(root, 'etc', rules), text.replaceAll('Amazon Elastic Block Store', 'QEMU NVMe Ctrl'));
+  const program = `#!/bin/sh
+if grep -qs ${SERIALS.data} "/sys/class/block/\${2#/dev/}/device/serial"; then echo sdf; else echo xvda; fi
+`;
+  writeFileSync(join(root, 'usr/sbin/ebsnvme-id'), program);
 }

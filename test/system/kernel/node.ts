@@ -63,6 +63,32 @@ export function nodeOf({ store }: Surroundings, director: Director, patience: nu
     assert.equal(stdout.trim(), WORKER, 'the world sees the node');
   }
 
+  /** Runs a shell script in a pod that has the node's root at `/host`, and returns what it printed. */
+  async function inspect(name: string, script: string): Promise<string> {
+    const container = {
+      name,
+      image: 'zonewright.dev/busybox:1',
+      command: ['sh', '-ec', script],
+      volumeMounts: [{ name: 'host', mountPath: '/host' }],
+    };
+    const spec = {
+      nodeName: NODE,
+      automountServiceAccountToken: false,
+      containers: [container],
+      volumes: [{ name: 'host', hostPath: { path: '/' } }],
+    };
+    kubectl(
+      'run',
+      name,
+      `--image=${container.image}`,
+      '--restart=Never',
+      `--overrides=${JSON.stringify({ spec })}`,
+    );
+    const phase = (): string => kubectl('get', 'pod', name, '-o', 'jsonpath={.status.phase}');
+    await until(`pod ${name} to end`, patience, async () => /Succeeded|Failed/.test(phase()), 2000);
+    return kubectl('logs', name);
+  }
+
   /** Serial number of the certificate that the kubelet shows whoever calls it. */
   async function certificate(): Promise<string> {
     const socket = connect({ host: WORKER, port: 10_250, rejectUnauthorized: false });
@@ -77,5 +103,5 @@ export function nodeOf({ store }: Surroundings, director: Director, patience: nu
   const isReady = (): boolean =>
     kubectl('get', 'node', NODE, '-o', 'jsonpath={.status.conditions[?(@.type=="Ready")].status}') === 'True';
 
-  return { certificate, isReady, kubectl, report, serves, sign };
+  return { certificate, inspect, isReady, kubectl, report, serves, sign };
 }

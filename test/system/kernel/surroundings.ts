@@ -18,7 +18,17 @@ const GATEWAY = '172.16.0.1';
 /** The VPC's resolver, at both of its addresses. */
 const RESOLVERS = ['172.16.0.2', VPC_RESOLVER];
 const METADATA = '169.254.169.254';
-export const MAC = '06:00:00:00:00:0a';
+
+/** What differs between the instances, which use the one address in turn. */
+export type Instance = Pick<InstanceFacts, 'instanceId' | 'macAddress'>;
+export const BUILDER_INSTANCE: Instance = {
+  instanceId: 'i-0b0b0b0b0b0b0b0b0',
+  macAddress: '06:00:00:00:00:0b',
+};
+export const WORKER_INSTANCE: Instance = {
+  instanceId: 'i-0123456789abcdef0',
+  macAddress: '06:00:00:00:00:0a',
+};
 
 /** Commands that make the namespace the worker's subnet, its router and the world; `tap0` is the worker's link. */
 export const NETWORK = [
@@ -30,9 +40,11 @@ export const NETWORK = [
   `ip route add 10.64.3.0/24 via ${WORKER} dev tap0`,
 ];
 
-const FACTS: Omit<InstanceFacts, 'userData'> = {
-  ...{ instanceId: 'i-0123456789abcdef0', imageId: 'ami-0123456789abcdef0', instanceType: 'm6i.large' },
-  ...{ hostname: 'ip-172-16-0-90.ec2.internal', privateIp: WORKER, macAddress: MAC },
+const FACTS: Omit<InstanceFacts, 'userData' | keyof Instance> = {
+  imageId: 'ami-0123456789abcdef0',
+  instanceType: 'm6i.large',
+  hostname: 'ip-172-16-0-90.ec2.internal',
+  privateIp: WORKER,
   ...{
     interfaceId: 'eni-0123456789abcdef0',
     subnetId: 'subnet-0123456789abcdef0',
@@ -54,13 +66,16 @@ export interface Surroundings extends AsyncDisposable {
   readonly environment: Readonly<Record<string, string>>;
   /** Address and names, as EC2's DHCP and resolver give them; by dnsmasq of the machine's own root. */
   serveNames(root: string): void;
+  /** Sets what the metadata service answers from now on. */
+  serveMetadata(instance: Instance, userData: string): void;
 }
 
-export async function openSurroundings(userData: string): Promise<Surroundings> {
+export async function openSurroundings(): Promise<Surroundings> {
   const store = await openTestStore(GATEWAY);
   const sts = await openSts(USER_ID, GATEWAY);
+  let facts: InstanceFacts | undefined;
   const source: MetadataSource = {
-    facts: async () => ({ ...FACTS, userData: Buffer.from(userData) }),
+    facts: async () => facts,
     credentials: async () => ({ ...CREDENTIALS, token: '', expiration: new Date(Date.now() + 3_600_000) }),
   };
   const tokens = new SessionTokens();
@@ -74,8 +89,11 @@ export async function openSurroundings(userData: string): Promise<Surroundings> 
   const children: ChildProcess[] = [];
   return {
     store,
-    environment: { AWS_ENDPOINT_URL: sts.url, AWS_ENDPOINT_URL_S3: store.endpoint },
+    environment: { AWS_ENDPOINT_URL: store.endpoint, AWS_ENDPOINT_URL_STS: sts.url },
     serveNames: (root) => void children.push(dnsmasq(root)),
+    serveMetadata(instance, userData) {
+      facts = { ...FACTS, ...instance, userData: Buffer.from(userData) };
+    },
     async [Symbol.asyncDispose]() {
       for (const child of children) child.kill();
       for (const server of [metadata, world]) {
@@ -88,10 +106,15 @@ export async function openSurroundings(userData: string): Promise<Surroundings> 
 }
 
 function dnsmasq(root: string): ChildProcess {
+  const macs = [BUILDER_INSTANCE, WORKER_INSTANCE].map(({ macAddress }) => macAddress).join();
   const options = [
     ...['--interface=tap0', '--bind-interfaces', '--except-interface=lo'],
     `--listen-address=${RESOLVERS.join()}`,
-    ...[`--dhcp-range=${WORKER},static,3600`, `--dhcp-host=${MAC},${WORKER}`, '--dhcp-leasefile=/tmp/leases'],
+    ...[
+      `--dhcp-range=${WORKER},static,3600`,
+      `--dhcp-host=${macs},${WORKER}`,
+      '--dhcp-leasefile=/tmp/leases',
+    ],
     ...[`--dhcp-option=3,${GATEWAY}`, `--dhcp-option=6,${RESOLVERS[0]}`, '--no-resolv', '--user=root'],
     `--address=/example.com/${WORLD}`,
   ];
