@@ -36,6 +36,7 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
+mkdirSync(SANDBOX_HOME, { recursive: true });
 await takeDown(SANDBOX_HOME);
 const state = await up({
   home: SANDBOX_HOME,
