@@ -94,7 +94,7 @@ ${FIRST_SERVICE}:
   num_instances: 2
   min_available: 1 # instances that stay up while a node is drained
   public_endpoints:
-    - name: ${FIRST_SERVICE} # http://${FIRST_SERVICE}.<the zone's domain>/
+    - name: ${FIRST_SERVICE} # the border routes requests for ${FIRST_SERVICE}.<any domain> to it
       port: 8080
       scheme: http
   health:
