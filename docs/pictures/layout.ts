@@ -36,18 +36,18 @@ const FLOORS: readonly Readonly<Partial<Record<Room, Place>>>[] = [
   },
   {
     activities: {
-      ...{ from: 25, to: 62, tint: '#dcfce7' },
+      ...{ from: 25, to: 58, tint: '#dcfce7' },
       what: 'Look at clouds and clusters, and change them. Plans are made here, too.',
     },
-    connections: { from: 64, to: 77, tint: '#dbeafe', what: 'How to reach a server.' },
+    connections: { from: 66, to: 77, tint: '#dbeafe', what: 'How to reach a server.' },
   },
   {
     sandbox: {
       ...{ from: 0, to: 18, tint: '#f1f5f9' },
       what: 'A small data centre on one computer.',
     },
-    machine: { from: 20, to: 62, tint: '#dcfce7', what: 'The text that machines are made of.' },
-    agents: { from: 64, to: 100, tint: '#dcfce7', what: 'Programs on the machines of a zone.' },
+    machine: { from: 20, to: 58, tint: '#dcfce7', what: 'The text that machines are made of.' },
+    agents: { from: 61, to: 100, tint: '#dcfce7', what: 'Programs on the machines of a zone.' },
   },
   {
     toolchain: {

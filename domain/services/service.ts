@@ -72,12 +72,10 @@ export const serviceSchema = z.strictObject({
     description:
       'An instance that routers no longer know is stopped once no connection needs it, and at the latest after this long.',
   }),
-  min_available: someOrNoInstances
-    .optional()
-    .meta({
-      description:
-        'Instances that evictions must leave announced. A percentage is rounded up. Default: num_instances.',
-    }),
+  min_available: someOrNoInstances.optional().meta({
+    description:
+      'Instances that evictions must leave announced. A percentage is rounded up. Default: num_instances.',
+  }),
   strategy: strategySchema.optional().meta({ description: 'How its instances are replaced by new ones.' }),
   volume_claim_templates: never(VOLUMES),
   volumeClaimTemplates: never(VOLUMES),
