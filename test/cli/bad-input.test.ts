@@ -84,7 +84,7 @@ const ZONES: readonly (readonly [path: string, value: unknown, line: string | Re
   ['availabilityZones', AVAILABILITY_ZONES, /availabilityZones\[2\]: "eu-west-1c" — expected .*us-east-1/],
   ['availabilityZones', ['us-east-1a'], /availabilityZones: .* — expected 3 availability zones/],
   ['zone', 16, 'zone: 16 — expected a whole number from 0 to 15'],
-  ['zone', '3', 'zone: "3" — expected a whole number from 0 to 15'],
+  ['zone', 'three', 'zone: "three" — expected a whole number from 0 to 15'],
   ['image.recipe', 'images/none', /image\.recipe: "images\/none" — expected a folder with a recipe\.yaml/],
   ['network.ipv6', true, 'network.ipv6: true — expected nothing or false: IPv6 is not supported yet'],
   [
