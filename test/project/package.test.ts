@@ -103,8 +103,8 @@ test('every import is a file of the package or a declared dependency, and every 
     .flatMap(({ imports }) => imports.filter(({ external }) => external).map(({ path }) => path))
     .filter((path) => !isBuiltin(path))
     .map((path) => path.split('/', path.startsWith('@') ? 2 : 1).join('/'));
-  // These two are loaded with `createRequire`, which esbuild does not follow.
-  const required = ['@aws-sdk/client-iam', '@aws-sdk/client-kms'];
+  // These are loaded with `createRequire`, which esbuild does not follow.
+  const required = ['@aws-sdk/client-iam', '@aws-sdk/client-kms', 'string-width'];
   assert.deepEqual(
     [...new Set([...imported, ...required])].toSorted(),
     Object.keys(project.dependencies).toSorted(),

@@ -46,6 +46,7 @@ export const GATE_FILES = {
     'test/project/json-page.test.ts': 0.5,
     'test/project/touch-count.test.ts': 1.8,
     'test/requests/charts.test.ts': 0.1,
+    'test/requests/url-credentials.test.ts': 0.2,
     'test/services/roll.test.ts': 1,
     'test/services/strategy.test.ts': 0.8,
     'test/workers/heartbeats.test.ts': 0.8,
