@@ -18,6 +18,8 @@ const run = promisify(execFile);
 const AGAIN = 'zonewright-join-again';
 /** When the first certificate is due for renewal, in seconds since the epoch. */
 export const RENEW_AT = '/run/zonewright-renew-at';
+/** A file, because systemd rewrites `$` and `%` in the command line of a transient unit when it reloads the unit. */
+const CHECK_SCRIPT = '/run/zonewright-renew-check.sh';
 /** Also restarts the join if the file is missing or damaged. */
 const JOIN_IF_DUE = `[ "$(date +%s)" -lt "$(cat ${RENEW_AT})" ] || exec systemctl restart --no-block zonewright-join.service`;
 /** systemd ignores a calendar time that has passed when the timer starts. */
@@ -36,6 +38,7 @@ export const systemd: Systemd = {
   async joinAgain(afterMs) {
     const due = new Date(Date.now() + Math.max(afterMs, MIN_DELAY_MS));
     await writeFile(RENEW_AT, `${Math.floor(due.getTime() / 1_000)}\n`);
+    await writeFile(CHECK_SCRIPT, `${JOIN_IF_DUE}\n`, { mode: 0o600 });
     // After a boot there is no timer to stop: the join runs at every boot and creates it here.
     await run('systemctl', ['stop', `${AGAIN}.timer`]).catch(() => undefined);
     // Calendar times only: every `systemctl daemon-reload` restarts the countdown of an `--on-active` timer.
@@ -46,8 +49,7 @@ export const systemd: Systemd = {
       '--on-calendar=daily',
       `--on-calendar=${due.toISOString().slice(0, 19).replace('T', ' ')} UTC`,
       '/bin/sh',
-      '-c',
-      JOIN_IF_DUE,
+      CHECK_SCRIPT,
     ]);
   },
   async states(units) {
