@@ -27,8 +27,8 @@ type Gates = ReturnType<typeof discoveryLooks> &
 const EVERY_MS = 15_000;
 /** It ends before it would beat: each beat is a request that Temporal has to write down. */
 const BEAT_MS = 3_600_000;
-/** One of the cluster, one of the zone. */
-const NAMES = ['kubernetes.default.svc.cluster.local', 'border.zone.local'];
+const CLUSTER_NAME = 'kubernetes.default.svc.cluster.local';
+const ZONE_NAME = 'border.zone.local';
 
 export const healthLooks = (access: KubernetesAccess, gates: Gates) => ({
   /** Returns when the zone's health is another than is known. */
@@ -61,7 +61,9 @@ async function healthOf(
     asked(Promise.all([core.listNode(), core.listNamespacedPod(servers)])),
     asked(gates['discovery.look']({})),
   ]);
-  const workers = listed.found && (await workersOf(listed.found[0].items, listed.found[1].items));
+  // `*.zone.local` is served from the discovery etcd. While that is down, reporting DNS first would hide the cause.
+  const hostnames = routing.found ? [CLUSTER_NAME, ZONE_NAME] : [CLUSTER_NAME];
+  const workers = listed.found && (await workersOf(listed.found[0].items, listed.found[1].items, hostnames));
   const { routers = {} } = routing.found ?? {};
   return {
     layers: [
@@ -82,7 +84,7 @@ async function healthOf(
 }
 
 /** Each node has a pod that serves names: by it the way to pods is tried, too. */
-async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[]) {
+async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[], hostnames: readonly string[]) {
   const workers = nodes.map((node) => {
     const { name = '', labels = {} } = node.metadata ?? {};
     const slot = labels['zonewright.dev/slot'];
@@ -97,7 +99,7 @@ async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[]) {
     failing(workers, ({ address }) => greets(address, 10_250)),
     failing(workers, ({ address }) => saysOk(`http://${address}:10256/healthz`)),
     failing(withPod, ({ pod }) => saysOk(`http://${pod}:8081/health`)),
-    failing(withPod, ({ pod }) => resolves(`${pod}:1053`, NAMES)),
+    failing(withPod, ({ pod }) => resolves(`${pod}:1053`, hostnames)),
   ]);
   const unready = workers.flatMap(({ machine, node }) => {
     const why = unreadiness(node);
