@@ -8,6 +8,8 @@ export const LIMITS = {
   fileBytes: 4 * 2 ** 20,
   /** Keys, values, punctuation, comments and line ends. The parser's memory grows with these, not with bytes. */
   tokens: 500_000,
+  /** Empty ones included: each costs the parser as much as many tokens. */
+  documents: 10_000,
   nesting: 64,
   /** Of one list or one map. */
   entries: 50_000,
@@ -26,6 +28,7 @@ const count = (limit: number): string => String(limit).replaceAll(/\B(?=(\d{3})+
 export const WITHIN: Readonly<Record<keyof typeof LIMITS, string>> = {
   fileBytes: `a file within the limit of ${LIMITS.fileBytes / 2 ** 20} MiB`,
   tokens: `a file within the limit of ${count(LIMITS.tokens)} YAML tokens (keys, values, punctuation, comments and line ends)`,
+  documents: `a file within the limit of ${count(LIMITS.documents)} documents (separated by "---")`,
   nesting: `lists and maps nested within the limit of ${LIMITS.nesting} levels`,
   entries: `a list or map within the limit of ${count(LIMITS.entries)} entries`,
   textLength: `text within the limit of ${count(LIMITS.textLength)} characters`,

@@ -1,12 +1,13 @@
 /** Reads what users write as YAML or JSON, the same way in every file, and in time that grows linearly with its size. */
-import { Composer, CST, isAlias, isMap, isScalar, isSeq, Lexer, Parser } from 'yaml';
-import type { Document, Node, Pair, YAMLMap } from 'yaml';
+import { Composer, isAlias, isMap, isScalar, isSeq, Parser } from 'yaml';
+import type { CST, Document, Node, Pair, YAMLMap } from 'yaml';
 import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from './errors.ts';
 import { schemasAt } from './known-keys.ts';
 import { LIMITS, RESERVED_KEY, WITHIN } from './limits.ts';
 import { invisibleCharacterIn } from './spelling.ts';
 import { fieldFor, keepSourceText, scalarFor } from './written-forms.ts';
+import { lexemesWithinLimits, type Size } from './yaml-limits.ts';
 
 type Schema = z.core.$ZodType;
 
@@ -78,54 +79,26 @@ function decoded(bytes: Uint8Array, where: string): string {
   }
 }
 
-/** Lexemes that are part of another token, or of which there is at most one beside each token. */
-const UNCOUNTED = new Set<string | null>(['scalar', 'space', 'doc-mode']);
-
-/** Counts before anything is parsed, because lexemes take far less time and memory than the parser's tokens. */
-function lexemesOf(text: string, refuse: Refuse): string[] {
-  const lexemes: string[] = [];
-  let count = 0;
-  let at = 0;
-  for (const lexeme of new Lexer().lex(text)) {
-    const type = CST.tokenType(lexeme);
-    if (!UNCOUNTED.has(type) && ++count > LIMITS.tokens) throw refuse([{ at, expected: WITHIN.tokens }]);
-    if (lexeme.length > LIMITS.textLength && type !== 'comment')
-      throw refuse([{ at, expected: WITHIN.textLength }]);
-    if (!MARKERS.has(lexeme)) at += lexeme.length;
-    lexemes.push(lexeme);
-  }
-  return lexemes;
-}
-
-/** Lexemes that stand for no character of the text. */
-const MARKERS = new Set([CST.SCALAR, CST.DOCUMENT, CST.FLOW_END]);
-
 /** A text with more stray tokens than this is not YAML, and the rest of it is not read. */
 const MOST_ERRORS = 100;
 
-/** Parses one lexeme at a time, so that it stops at a limit before it has used the memory for the rest. */
+/** Parses one lexeme at a time, so that it can stop early in a text that is not YAML. */
 function tokensOf(text: string, refuse: Refuse): CST.Token[] {
   const parser = new Parser();
   const tokens: CST.Token[] = [];
   let errors = 0;
-  for (const lexeme of lexemesOf(text, refuse)) {
+  const lexemes = lexemesWithinLimits(text, (limit, at) => refuse([{ at, expected: WITHIN[limit] }]));
+  for (const lexeme of lexemes) {
     const at = parser.offset;
     for (const token of parser.next(lexeme)) {
       tokens.push(token);
       if (token.type === 'error' && ++errors > MOST_ERRORS) return tokens;
     }
-    // The stack also holds the document and a scalar. `Tree` checks both limits exactly.
+    // The stack also holds the document and a scalar. `Tree` checks the limit exactly.
     if (parser.stack.length > LIMITS.nesting + 2) throw refuse([{ at, expected: WITHIN.nesting }]);
-    const open = parser.stack.at(-1);
-    if (CST.isCollection(open) && hasTooManyEntries(open.items))
-      throw refuse([{ at: open.offset, expected: WITHIN.entries }]);
   }
   return [...tokens, ...parser.end()];
 }
-
-/** The last item may be only a comma or a comment. */
-const hasTooManyEntries = (items: readonly CST.CollectionItem[]): boolean =>
-  items.length > LIMITS.entries + 1 || Boolean(items[LIMITS.entries]?.key ?? items[LIMITS.entries]?.value);
 
 /** Nothing but comments, as after a last `---`. */
 const isEmpty = ({ contents }: Document.Parsed): boolean =>
@@ -149,13 +122,6 @@ const syntaxProblems = ({ errors, warnings }: Document.Parsed): Problem[] =>
 function noBreakSpaceIn(text: string): Problem[] {
   const at = text.search(/^ *(- )?([\w.-]+:|-)?\u00A0/m);
   return at < 0 ? [] : [{ at, expected: 'an ordinary space' }];
-}
-
-/** Of a node with its aliases expanded. */
-interface Size {
-  readonly values: number;
-  readonly characters: number;
-  readonly depth: number;
 }
 
 const offsetOf = (node: unknown): number => (node as Node | null)?.range?.[0] ?? 0;

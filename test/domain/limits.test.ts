@@ -9,6 +9,7 @@ import { readLimited } from '../../connections/read-limited.ts';
 import { inputLimitIssue, LIMITS, WITHIN } from '../../domain/limits.ts';
 import { parse } from '../../domain/parse.ts';
 import { servicesSchema } from '../../domain/services/spec.ts';
+import { lexemesWithinLimits } from '../../domain/yaml-limits.ts';
 import { parseYaml } from '../../domain/yaml.ts';
 
 const lines = (count: number, line: (at: number) => string): string =>
@@ -20,6 +21,8 @@ suite('a file', () => {
   const cases: readonly (readonly [keyof typeof LIMITS, string, (amount: number) => string])[] = [
     ['fileBytes', 'comments', (bytes) => '#'.repeat(bytes)],
     ['tokens', 'empty lines', (count) => '\n'.repeat(count)],
+    ['documents', 'separators', (count) => '---\n'.repeat(count)],
+    ['documents', 'end markers', (count) => '...\n'.repeat(count)],
     ['nesting', 'lists', nested],
     ['nesting', 'maps', (levels) => `${lines(levels, (at) => `${' '.repeat(at)}a:`)} 1`],
     ['nesting', 'aliases', (levels) => `- &a ${nested(30)}\n- ${nested(levels - 31, '*a')}`],
@@ -55,6 +58,48 @@ suite('a file', () => {
     const services = parse(servicesSchema, parseYaml(text, 'it', servicesSchema), 'it');
     assert.equal(Object.keys(services).length, 2_001);
     assert.deepEqual(services['s1999'], { ...services['s'], num_instances: 3 });
+  });
+});
+
+suite('before a file is parsed', () => {
+  const check = (text: string) => lexemesWithinLimits(text, (limit) => new Error(WITHIN[limit]));
+  const aliases = (count: number): string => `\nb: [${'*a,'.repeat(count)}]`;
+  // Each anchor has 1,000 keys and values, or 100,000 characters.
+  const cases: readonly (readonly [keyof typeof LIMITS, string, number, (amount: number) => string])[] = [
+    ['nesting', 'indented lists', 64, (levels) => `${'- '.repeat(levels)}1`],
+    ['nesting', 'aliases', 64, (levels) => `a: &a ${nested(30)}\nb: ${nested(levels - 31, '*a')}`],
+    ['nesting', 'merges', 64, (levels) => `a: &a {x: ${nested(levels - 2)}}\nb:\n  <<: [*a]`],
+    [
+      'entries',
+      'a list at the indentation of its key',
+      50_000,
+      (count) => `a:\n${'-\n'.repeat(count)}b:\n- 1`,
+    ],
+    ['entries', 'a list in brackets', 50_000, (count) => `[${'1,'.repeat(count)}]`],
+    ['expandedValues', 'empty values', 1_998, (count) => `a: &a\n${'-\n'.repeat(999)}${aliases(count)}`],
+    ['expandedValues', 'a list', 1_998, (count) => `a: &a\n${'- 1\n'.repeat(999)}${aliases(count)}`],
+    [
+      'expandedValues',
+      'a map',
+      1_998,
+      (count) => `a: &a\n${lines(499, (at) => `  k${at}: ${at === 0 ? '[1]' : 1}`)}${aliases(count)}`,
+    ],
+    ['expandedCharacters', 'escapes', 498, (count) => `a: &a "${'\\n'.repeat(100_000)}"${aliases(count)}`],
+    [
+      'expandedCharacters',
+      'a block of text',
+      498,
+      (count) => `a: &a |\n${`  ${'x'.repeat(99)}\n`.repeat(1_000)}${aliases(count)}`,
+    ],
+  ];
+  for (const [limit, what, most, textOf] of cases)
+    test(`${limit}: ${what}`, () => {
+      assert.doesNotThrow(() => check(textOf(most)));
+      assert.throws(() => check(textOf(most + 1)), names(limit));
+    });
+
+  test('an anchor without a value does not take the size of the next key', () => {
+    assert.doesNotThrow(() => check(`a: &a\nc:\n${'- 1\n'.repeat(999)}${aliases(3_000)}`));
   });
 });
 
