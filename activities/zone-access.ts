@@ -10,6 +10,8 @@ export interface ZoneAccess {
   /** The etcd of presence and services, as its root. */
   readonly discovery: EtcdAccess;
   readonly backups: BackupAccess;
+  /** The sealed objects of an entry of the initial resources, as a JSON list; `undefined` until the signer has answered. */
+  readonly resourceSecrets?: ((digest: string) => Promise<string | undefined>) | undefined;
 }
 
 /** What backups need on the machine that makes and proves them. */

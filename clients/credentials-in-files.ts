@@ -3,6 +3,7 @@ import { InvalidInput } from '../domain/errors.ts';
 import type { Recipe } from '../domain/recipe.ts';
 import type { ServicesSpec } from '../domain/services/spec.ts';
 import { findUrlCredentials, withoutCredentials, type FoundCredential } from '../domain/url-credentials.ts';
+import { hasValuesWithheld, withValuesWithheld } from '../domain/zone/resource-secrets.ts';
 import type { ZoneSpec } from '../domain/zone/spec.ts';
 
 type Warn = (line: string) => void;
@@ -13,7 +14,7 @@ const EXPECTED = 'a URL without a password or token, because Temporal and the zo
 const ZONE_ALTERNATIVES: readonly (readonly [path: RegExp, alternative: string])[] = [
   [/^alerts\b/, 'put this receiver into "alertmanager.yml" of your recipe instead'],
   [/^resources\[\d+\]\.chart$/, 'log in with "helm registry login" instead'],
-  [/^resources\b/, 'have the chart read a Kubernetes Secret that you create with kubectl instead'],
+  [/^resources\b/, 'put it into a Secret in a manifest, and have the chart read that instead'],
   [/^https\b/, 'the ACME client authenticates with its account key'],
 ];
 const SERVICE_ALTERNATIVE =
@@ -75,7 +76,8 @@ export function refuseZoneCredentials(spec: ZoneSpec, file: string): void {
 export function specForUpdate(written: ZoneSpec, stored: ZoneSpec, file: string, warn: Warn): ZoneSpec {
   const wanted = withoutChartCredentials(written);
   // A zone's resources cannot change, and earlier releases stored the URLs of charts whole.
-  const resources = wanted.resources?.map((source, at) => {
+  const resources = wanted.resources?.map((given, at) => {
+    const source = hasValuesWithheld(stored.resources?.[at]) ? withValuesWithheld(given) : given;
     const chart = stored.resources?.[at]?.chart;
     return isChartUrl(chart) && withoutCredentials(chart) === source.chart ? { ...source, chart } : source;
   });

@@ -1,5 +1,5 @@
 /**
- * How a zone's worker gets the secrets of metric gates without passing them through Temporal. It puts a public key into
+ * How a zone's worker gets the secrets of metric gates and of initial resources without passing them through Temporal. It puts a public key into
  * its machine's folder of the zone store, and the signer (`renewals.ts`) answers with the values, encrypted for that key.
  */
 import { generateKey, signingRequest } from '../agents/host/key-pairs.ts';
@@ -13,7 +13,6 @@ import { readStored } from '../domain/stored.ts';
 
 type Store = Pick<MachineStore, 'keys' | 'get' | 'put'>;
 
-const PURPOSE = secretsRequest(GATE_SECRETS);
 /** Longer than the signer's pause. It can miss a request that arrives in the same second as its last answer. */
 const ASK_AGAIN_MS = 30_000;
 /** After this long the values are fetched again, so that a rotated secret takes effect. */
@@ -28,10 +27,13 @@ interface Request {
 
 export class GateSecrets {
   readonly #openStore: () => Promise<Store>;
+  readonly #id: string;
   #store: Store | undefined;
   #request: Request | undefined;
 
-  constructor(openStore: () => Promise<Store>) {
+  /** @param id which secrets to ask the signer for */
+  constructor(openStore: () => Promise<Store>, id: string = GATE_SECRETS) {
+    this.#id = id;
     this.#openStore = openStore;
   }
 
@@ -42,23 +44,24 @@ export class GateSecrets {
       this.#request = { key: generateKey(), askedAt: -Infinity };
     const request = this.#request;
     const key = await request.key;
-    const found = (await answerFor(store, key)).find((one) => one.name === name);
+    const found = (await answerFor(store, this.#id, key)).find((one) => one.name === name);
     if (found !== undefined) {
       request.answeredAt ??= now;
     } else if (now - request.askedAt >= ASK_AGAIN_MS) {
-      await store.put(store.keys.request(PURPOSE), signingRequest(key, PURPOSE));
+      const purpose = secretsRequest(this.#id);
+      await store.put(store.keys.request(purpose), signingRequest(key, purpose));
       request.askedAt = now;
     }
     return found?.value;
   }
 }
 
-async function answerFor(store: Store, key: string): Promise<SecretValues> {
-  const answer = await store.get(store.keys.secrets(GATE_SECRETS));
+async function answerFor(store: Store, id: string, key: string): Promise<SecretValues> {
+  const answer = await store.get(store.keys.secrets(id));
   if (answer === undefined) return [];
-  const sealed = readStored(sealedForMachineSchema, answer, 'the sealed secrets of metric gates');
+  const sealed = readStored(sealedForMachineSchema, answer, `the sealed secrets "${id}"`);
   try {
-    return secretValuesSchema.parse(JSON.parse(openSealed(sealed, PURPOSE, key)));
+    return secretValuesSchema.parse(JSON.parse(openSealed(sealed, secretsRequest(id), key)));
   } catch {
     // It answers an earlier request.
     return [];

@@ -13,6 +13,7 @@ import { existingRequests, signAll } from '../activities/pki/machine-document.ts
 import { mustBeMachine } from '../activities/pki/machine.ts';
 import { placedServices, profilesOfServices, secretsOn } from '../activities/pki/placed-services.ts';
 import { forgetClients } from '../activities/pki/registrations.ts';
+import { giveResourceSecrets } from '../activities/pki/resource-secrets.ts';
 import { giveSecrets } from '../activities/pki/service-secrets.ts';
 import { listObjects } from '../connections/zone-store.ts';
 import { ZonewrightError } from '../domain/errors.ts';
@@ -130,7 +131,7 @@ async function renew(
     { ifMatch: object.etag },
     { signal, tags: object.tags, metadata: FORMAT_METADATA },
   );
-  await giveSecrets(clients, plan, secretsOn(manifest, plan, services), signal).finally(() =>
-    giveGateSecrets(clients, manifest.zone, plan, signal),
-  );
+  await giveSecrets(clients, plan, secretsOn(manifest, plan, services), signal)
+    .finally(() => giveGateSecrets(clients, manifest.zone, plan, signal))
+    .finally(() => giveResourceSecrets(clients, manifest, plan, signal));
 }

@@ -17,6 +17,7 @@ import { WORK_SOURCE } from '../domain/machines/zone-worker.ts';
 import { MACHINE_CONFIG_PATH, parseMachineConfig, settingsIn } from '../domain/machine-config.ts';
 import { authorityProfile, type AuthorityId } from '../domain/pki/authorities.ts';
 import { reasonOf } from '../domain/reasons/failure.ts';
+import { RESOURCE_SECRETS } from '../domain/zone/resource-secrets.ts';
 import { GateSecrets } from './gate-secrets.ts';
 import type { AnyActivities } from './host.ts';
 import { keepLimited } from './keep-limited.ts';
@@ -51,6 +52,7 @@ const scratch = {
   etcdutl: '/usr/local/bin/etcdutl',
 };
 const gateSecrets = new GateSecrets(() => openMachineStore(config));
+const resourceSecrets = new GateSecrets(() => openMachineStore(config), RESOURCE_SECRETS);
 const access = {
   kubernetes: { server: cluster.apiEndpoint, caFile: caFile('kubernetes'), ...pair('operator') },
   etcd: { endpoints: cluster.etcd.endpoints, caFile: caFile('etcd'), ...pair('etcd-client') },
@@ -61,6 +63,7 @@ const access = {
   },
   backups: { s3, scratch },
   gateSecret: (name: string) => gateSecrets.read(name),
+  resourceSecrets: (digest: string) => resourceSecrets.read(digest),
 };
 const settings = {
   consistencyWindowMs: 0,

@@ -3,6 +3,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { operationFolder, pageKey, type PageName } from '../../domain/kept-text.ts';
 import { machineFolders } from '../../domain/zone/destroy.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
+import { resourceSecretsFolder } from '../../domain/zone/resource-secrets.ts';
 import { FORMAT_METADATA } from '../../domain/stored.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { emptyFolders } from '../cloud/object-removal.ts';
@@ -39,7 +40,7 @@ export const storeActs = (
   { bucket: zoneStore }: Pick<ActivitySettings, 'bucket'>,
   texts = planStore(s3, zoneStore),
 ) => ({
-  /** Deletes every version of everything that machines of a zone wrote about themselves. */
+  /** Deletes every version of everything that machines of a zone wrote about themselves; of a zone that is being destroyed, also its sealed initial Secrets. */
   'store.purge': asActivity('empty folders of the zone store', async ({ zone, prefixes }: Purge) => {
     const signal = Context.current().cancellationSignal;
     const name = { bucket: zoneStore, key: manifestKey(zone) };
@@ -52,6 +53,8 @@ export const storeActs = (
         'InvalidInput',
         `Cannot empty ${others.map((prefix) => `"${prefix}"`).join(', ')}: expected folders of machines of zone "${zone}"`,
       );
+    if (manifest.state === 'destroying')
+      await emptyFolders(s3, zoneStore, [resourceSecretsFolder(zone)], signal);
     return { deleted: await emptyFolders(s3, zoneStore, prefixes, signal) };
   }),
 

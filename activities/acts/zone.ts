@@ -12,7 +12,7 @@ import { restoredActs } from './restored.ts';
 import { serviceActs } from './services.ts';
 
 /** Acts on what runs in a zone, which its own worker does. */
-export const createZoneActs = ({ kubernetes, etcd, discovery, backups }: ZoneAccess) => ({
+export const createZoneActs = ({ kubernetes, etcd, discovery, backups, resourceSecrets }: ZoneAccess) => ({
   ...backupActs(etcd, backups),
   ...bootstrapActs(kubernetes),
   ...clusterMadeActs(kubernetes),
@@ -23,5 +23,5 @@ export const createZoneActs = ({ kubernetes, etcd, discovery, backups }: ZoneAcc
   ...podActs(kubernetes),
   ...restoredActs(etcd),
   ...serviceActs({ kubernetes, discovery }),
-  ...storedResourceActs(kubernetes, backups.s3),
+  ...storedResourceActs(kubernetes, backups.s3, resourceSecrets),
 });

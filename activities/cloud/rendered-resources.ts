@@ -34,6 +34,8 @@ export interface StagedObject {
   readonly object: KubernetesObject;
   /** For messages: `Role "scraper" (roles.yaml, line 12)`. */
   readonly label: string;
+  /** Set if `object` is a placeholder: the position of the real one among the entry's sealed objects. */
+  readonly sealedAt?: number | undefined;
 }
 
 interface LoadedStage {
@@ -44,16 +46,18 @@ interface LoadedStage {
 }
 
 export async function readStage(s3: S3Client, { bucket, digest, stage }: StageRef): Promise<LoadedStage> {
-  const { namespace, objects, origins = [], stages = [] } = await readRendered(s3, bucket, digest);
+  const { namespace, objects, origins = [], stages = [], sealed } = await readRendered(s3, bucket, digest);
   const found = stages[stage];
   if (found === undefined)
     throw new ZonewrightError(
       'GateFailed',
       `Cannot use "${bucket}/${renderedKey(digest)}": it has no stage ${stage}`,
     );
+  const sealedPositions = new Map(sealed?.objects.map((at, position) => [at, position]));
   const load = (at: number): StagedObject => {
     const object = objects[at] as KubernetesObject;
-    return { object, label: `${object.kind} "${object.metadata.name}" (${origins[at]})` };
+    const label = `${object.kind} "${object.metadata.name}" (${origins[at]})`;
+    return { object, label, sealedAt: sealedPositions.get(at) };
   };
   return {
     action: found.action,

@@ -10,6 +10,7 @@ import { sendRecipeForHosts } from '../images/request-bake.ts';
 import { readPrices } from '../prices.ts';
 import { firstFree, mustBeHosted } from '../zones/index-of-zone.ts';
 import { quotasText } from '../quotas.ts';
+import { sendResourceSecrets } from '../secrets/resource-secrets.ts';
 import { sendResources } from '../zones/initial-resources.ts';
 import { listManifests, readManifest } from '../zones/manifests.ts';
 import { planOf, prepareZone, refuseOtherPlace, type PreparedZone, UNBAKED } from '../zones/prepare.ts';
@@ -107,7 +108,10 @@ function requestOf(
     hash,
     input: { environment, zone, spec, facts: { ...facts, imageId } },
     provide: async () => {
-      await withAws(context, (aws) => sendResources(aws, context.store.bucket, prepared.resources));
+      await withAws(context, async (aws) => {
+        await sendResourceSecrets(aws, context.store.bucket, zone, prepared.resources);
+        await sendResources(aws, context.store.bucket, prepared.resources);
+      });
       await sendRecipeForHosts(context, spec, prepared.bake);
     },
     done: createdText,

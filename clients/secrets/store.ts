@@ -97,7 +97,12 @@ async function versionsInUse(context: ZonewrightContext, name: string): Promise<
 export const removeSecret = (context: ZonewrightContext, name: string): Promise<void> =>
   withAws(context, (aws) => deleteObject(aws, context.store.bucket, secretKey(name)));
 
-async function seal({ kms }: Pick<AwsClients, 'kms'>, Plaintext: Uint8Array, place: string): Promise<string> {
+/** Encrypts at most 4,096 bytes with the account's key, for one place. */
+export async function seal(
+  { kms }: Pick<AwsClients, 'kms'>,
+  Plaintext: Uint8Array,
+  place: string,
+): Promise<string> {
   const { EncryptCommand, NotFoundException } = loadKms();
   try {
     const command = new EncryptCommand({ KeyId: SEALING_KEY, Plaintext, EncryptionContext: { place } });
@@ -106,7 +111,10 @@ async function seal({ kms }: Pick<AwsClients, 'kms'>, Plaintext: Uint8Array, pla
   } catch (cause) {
     if (!(cause instanceof NotFoundException)) throw cause;
     throw new ClientError(EXIT.refused, `Cannot seal a secret: the account has no key "${SEALING_KEY}" yet`, {
-      ...{ cause, expectation: 'a zone: the key is made with the first one' },
+      ...{
+        cause,
+        expectation: 'a zone without secrets, or the stack of "zonewright aws setup": either makes the key',
+      },
     });
   }
 }

@@ -11,11 +11,24 @@ import {
   MAX_RENDERED_BYTES,
   renderedKey,
   withRole,
-  type KubernetesObject,
   type RenderedResources,
   type ResourceSource,
 } from '../../domain/zone/initial-resources.ts';
-import { IMPLIED, planStages, providedBy, type RenderedDocument } from '../../domain/zone/resource-stages.ts';
+import {
+  hasValuesWithheld,
+  isSecret,
+  MAX_SEALED_BYTES,
+  placeholderFor,
+  withValuesWithheld,
+} from '../../domain/zone/resource-secrets.ts';
+import {
+  IMPLIED,
+  planStages,
+  providedBy,
+  type RenderedDocument,
+  type StagedDocument,
+} from '../../domain/zone/resource-stages.ts';
+import type { ZoneSpec } from '../../domain/zone/spec.ts';
 import { FORMAT_METADATA } from '../../domain/stored.ts';
 import { renderChart, type Helm } from './charts.ts';
 import { readManifests } from './manifest-files.ts';
@@ -23,6 +36,10 @@ import { readManifests } from './manifest-files.ts';
 export interface Rendered extends RenderedResources {
   /** What the operation finds in the zone store. */
   readonly text: string;
+  /** The objects that `text` has placeholders for, as a JSON list. Must leave this process only sealed. */
+  readonly secrets?: string;
+  /** For messages: the file and the name of each Secret. */
+  readonly secretNames: readonly string[];
   /** The objects that a border of 0.2.0 cannot be sent. */
   readonly tooLargeInline: readonly string[];
 }
@@ -36,16 +53,20 @@ const MAX_INLINE_LENGTH = 24_000;
  * @param folder that of the zone's file
  * @throws {InvalidInput} naming each file and object that cannot be applied
  */
-export function readResources(
+export async function readResources(
   sources: readonly ResourceSource[],
   folder: string,
   helm: Helm,
 ): Promise<Rendered[]> {
   const existing = new Set<string>();
-  return together(
+  const rendered = await together(
     'the initial resources',
     sources.map((source) => () => within(source.name, read(source, folder, helm, existing))),
   );
+  const bytes = rendered.reduce((sum, { secrets = '' }) => sum + Buffer.byteLength(secrets), 0);
+  if (bytes <= MAX_SEALED_BYTES) return rendered;
+  const expected = `at most ${MAX_SEALED_BYTES / 2 ** 20} MiB of Secrets and other sealed objects`;
+  throw new InvalidInput('the initial resources', [{ path: 'resources', value: `${bytes} bytes`, expected }]);
 }
 
 /** Says of each mistake in which of them it is. */
@@ -67,6 +88,10 @@ async function read(
   existing: Set<string>,
 ): Promise<Rendered> {
   const { name, namespace, role, chart, path = '' } = source;
+  if (hasValuesWithheld(source)) {
+    const expected = "the chart's own values: a zone does not store those of a chart with a Secret";
+    throw new InvalidInput(name, [{ path: 'values', value: source.values, expected }]);
+  }
   const apis = [...existing].filter((what) => what.includes('/'));
   const installation = chart
     ? await renderChart(source, folder, helm, apis)
@@ -78,17 +103,17 @@ async function read(
   const document = { ...planned, objects: planned.objects.map((object) => withRole(object, role)) };
   for (const what of document.objects.flatMap(providedBy)) existing.add(what);
   const tooLargeInline = checkObjects(name, document);
-  const text = exactJson(document);
+  const separated = separateSecrets(name, document);
   const kinds = new Map<string, number>();
   for (const [at, { kind }] of document.objects.entries())
     if (document.origins[at] !== IMPLIED) kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
   const stages = document.stages.length;
   return {
     name,
-    digest: hash('sha256', text),
+    digest: hash('sha256', separated.text),
     kinds: Object.fromEntries(kinds),
     stages,
-    text,
+    ...separated,
     tooLargeInline,
   };
 }
@@ -97,15 +122,13 @@ async function read(
  * @returns the objects that are too large for a Temporal payload
  * @throws {InvalidInput} naming those that cannot be applied at all
  */
-function checkObjects(name: string, { objects, origins }: Required<RenderedDocument>): string[] {
+function checkObjects(name: string, { objects, origins }: StagedDocument): string[] {
   const issues: InputIssue[] = [];
   const tooLargeInline: string[] = [];
   let total = 0;
   for (const [at, object] of objects.entries()) {
     const path = `${origins[at]} (${object.kind} ${object.metadata.name})`;
     const json = Buffer.from(exactJson(object));
-    if (isSecret(object))
-      issues.push({ path, value: object.kind, expected: 'no Secret: the zone store keeps what is applied' });
     if (json.length > MAX_OBJECT_BYTES) {
       const expected = "at most 3 MiB, the API server's limit";
       issues.push({ path, value: `${json.length} bytes of JSON`, expected });
@@ -120,11 +143,34 @@ function checkObjects(name: string, { objects, origins }: Required<RenderedDocum
   return tooLargeInline;
 }
 
-/** An empty service account token holds nothing secret: Kubernetes fills it. */
-const isSecret = ({ apiVersion, kind, type, data, stringData }: KubernetesObject): boolean =>
-  kind === 'Secret' &&
-  !apiVersion.includes('/') &&
-  (type !== 'kubernetes.io/service-account-token' || Boolean(data ?? stringData));
+/** Splits an entry into what is stored as it is and what is sealed. */
+function separateSecrets(
+  entry: string,
+  document: StagedDocument,
+): Pick<Rendered, 'text' | 'secrets' | 'secretNames'> {
+  const { objects, origins } = document;
+  const secretNames = objects.flatMap((object, at) =>
+    isSecret(object) ? [`${origins[at]} (Secret ${object.metadata.name})`] : [],
+  );
+  if (secretNames.length === 0) return { text: exactJson(document), secretNames };
+  const placeholders = objects.map(placeholderFor);
+  const positions = [...objects.keys()].filter((at) => placeholders[at] !== undefined);
+  const stored: RenderedDocument = {
+    ...document,
+    objects: objects.map((object, at) => placeholders[at] ?? object),
+    sealed: { entry, objects: positions },
+  };
+  return { text: exactJson(stored), secrets: exactJson(positions.map((at) => objects[at])), secretNames };
+}
+
+/** The specification as histories and the manifest may keep it. */
+export function withoutSecretValues(spec: ZoneSpec, rendered: readonly Rendered[]): ZoneSpec {
+  if (spec.resources === undefined) return spec;
+  const resources = spec.resources.map((source, at) =>
+    rendered[at]?.secrets === undefined ? source : withValuesWithheld(source),
+  );
+  return { ...spec, resources };
+}
 
 /**
  * What the plan says of the resources. A border of 0.2.0 cannot read them from the store: it is sent the objects, and applies hooks
@@ -140,13 +186,17 @@ export function plannedResources(
   const { imageId, release } = image;
   if (release === undefined || borderActivities(release).includes('resources.apply'))
     return rendered.map(({ name, digest, kinds, stages }) => ({ name, digest, kinds, stages }));
-  const issues = rendered.flatMap(({ name, tooLargeInline }) =>
-    tooLargeInline.map((object) => ({
-      path: `${name}: ${object}`,
-      value: imageId,
-      expected: `an image of zonewright 0.3.0 or later: one of ${release} cannot apply an object of this size. Bake one with "zonewright image bake builtin:zone"`,
-    })),
-  );
+  const issue = (path: string, reason: string): InputIssue => ({
+    path,
+    value: imageId,
+    expected: `an image of zonewright 0.3.0 or later: one of ${release} ${reason}. Bake one with "zonewright image bake builtin:zone"`,
+  });
+  const issues = rendered.flatMap(({ name, secretNames, tooLargeInline }) => [
+    ...secretNames.map((object) =>
+      issue(`${name}: ${object}`, 'would receive this Secret through the Temporal history'),
+    ),
+    ...tooLargeInline.map((object) => issue(`${name}: ${object}`, 'cannot apply an object of this size')),
+  ]);
   if (issues.length > 0) throw new InvalidInput('the initial resources', issues);
   return rendered.map(({ name, digest, kinds }) => ({ name, digest, kinds }));
 }

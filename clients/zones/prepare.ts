@@ -22,7 +22,7 @@ import type { ToolResolver } from '../recipes/sources.ts';
 import { mustHaveQuota, needsOf, type QuotaUse } from '../quotas.ts';
 import { mustBeTrusted } from '../temporal-identity.ts';
 import { factsOf } from './facts.ts';
-import { plannedResources, readResources, type Rendered } from './initial-resources.ts';
+import { plannedResources, readResources, withoutSecretValues, type Rendered } from './initial-resources.ts';
 import { namingOf } from './naming.ts';
 import { readZoneSpec, type ReadZoneSpec } from './read-spec.ts';
 import { withPrivateCharts } from './private-charts.ts';
@@ -76,7 +76,7 @@ export async function prepareZone(
   const planned = plannedResources(resources, { imageId: image.imageId, release });
   const facts = { ...known, ...(planned.length === 0 ? {} : { resources: planned }) };
   const quotas = await mustFitAccount(context, aws, file, { spec, facts }, architecture);
-  return { spec, facts, naming, quotas, resources, ...image };
+  return { spec: withoutSecretValues(spec, resources), facts, naming, quotas, resources, ...image };
 }
 
 /**

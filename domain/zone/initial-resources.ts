@@ -18,7 +18,10 @@ const source = z
       /^[^\s-].*$/,
       'a Helm chart: its folder or archive, relative to this file, or an oci:// or https:// URL',
     ).optional(),
-    values: z.record(z.string(), z.json()).optional().meta({ description: 'Of the chart; nothing secret.' }),
+    values: z
+      .record(z.string(), z.json())
+      .optional()
+      .meta({ description: 'Of the chart. Stored with the zone, unless the chart renders a Secret.' }),
     role: z.enum(CLOUD_ROLES).optional().meta({
       description:
         'Workers may do in AWS what this controller needs. Its pods get "hostNetwork", and so their credentials.',

@@ -37,7 +37,11 @@ export interface RenderedDocument {
   /** The file of each object. */
   readonly origins?: readonly string[];
   readonly stages?: readonly Stage[];
+  /** The positions of placeholders (`resource-secrets.ts`). The entry's name gives entries that differ only in secrets different digests. */
+  readonly sealed?: { readonly entry: string; readonly objects: readonly number[] };
 }
+
+export type StagedDocument = Required<Omit<RenderedDocument, 'sealed'>>;
 
 interface Found {
   readonly object: KubernetesObject;
@@ -123,7 +127,7 @@ export function planStages(
   { definitions = [], preInstall = [], objects, postInstall = [] }: Installation<Found>,
   namespace: string,
   existing: ReadonlySet<string>,
-): Required<RenderedDocument> {
+): StagedDocument {
   const list = new StageList();
   const early = list.add(definitions);
   list.run('apply', early);

@@ -61,13 +61,11 @@ test('manifests are read as Kubernetes reads them, and what others need comes fi
 });
 
 test('what cannot be applied is refused before anything is made, all of it at once', async () => {
-  write('secret.yaml', 'apiVersion: v1\nkind: Secret\nmetadata: { name: token }\n');
   write('nameless.yaml', 'apiVersion: v1\nkind: Pod\n');
   write('broken.yaml', 'a: [1\nb: 2\n');
   write('empty.yaml', '---\n');
-  const names = ['secret', 'nameless', 'broken', 'empty', 'missing'];
+  const names = ['nameless', 'broken', 'empty', 'missing'];
   const said = await issuesOf(names.map((name) => ({ name, path: `${name}.yaml` })));
-  assert.match(said, /secret: secret\.yaml, line 1 \(Secret token\): "Secret" — expected no Secret/);
   assert.match(
     said,
     /nameless: nameless\.yaml, line 1 \(Pod\): metadata: \(missing\) — expected metadata with a name/,
@@ -140,20 +138,27 @@ test('each error names the file, the line and the object', async () => {
   assert.match(await issuesOf([{ name: 'x', path: 'faults' }]), /kubectl kustomize/);
 });
 
-test('a Secret is refused inside a list too; an empty token and a custom kind of that name are not', async () => {
+test('an image of 0.2.0 is refused for a Secret, also in a list, but not for an empty token or a custom kind of that name', async () => {
   write(
     'secrets.yaml',
     'apiVersion: v1\nkind: SecretList\nitems: [{ metadata: { name: a }, type: kubernetes.io/service-account-token, data: { a: aHVudGVyMg== } }]',
   );
-  const said = await issuesOf([{ name: 'x', path: 'secrets.yaml' }]);
-  assert.match(said, /item 1 \(Secret a\).*expected no Secret/);
-  assert.doesNotMatch(said, /aHVudGVyMg/);
+  const old = { imageId: 'ami-1', release: '0.2.0' };
+  const all = await rendered([{ name: 'x', path: 'secrets.yaml' }]);
+  assert.doesNotMatch(all[0]?.text ?? assert.fail(), /aHVudGVyMg/);
+  assert.throws(
+    () => plannedResources(all, old),
+    ({ message }: Error) =>
+      /item 1 \(Secret a\).*0\.3\.0 or later.*through the Temporal history/.test(message) &&
+      !message.includes('aHVudGVyMg'),
+  );
   const secret = 'kind: Secret\nmetadata: { name: a }\n';
   write(
     'secrets.yaml',
     `apiVersion: example.com/v1\n${secret}---\napiVersion: v1\n${secret}type: kubernetes.io/service-account-token`,
   );
-  assert.deepEqual((await rendered([{ name: 'x', path: 'secrets.yaml' }]))[0]?.kinds, { Secret: 2 });
+  const harmless = await rendered([{ name: 'x', path: 'secrets.yaml' }]);
+  assert.deepEqual(plannedResources(harmless, old)[0]?.kinds, { Secret: 2 });
 });
 
 test('aliases, nesting and objects beyond their limits are refused, naming the limit', async () => {

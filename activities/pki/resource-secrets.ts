@@ -1,0 +1,42 @@
+import type { PlanOf } from '../../domain/resources/index.ts';
+import { secretsRequest, type SecretValues } from '../../domain/services/secrets.ts';
+import { FORMAT_METADATA, readStored } from '../../domain/stored.ts';
+import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import {
+  MAX_SEALED_BYTES,
+  RESOURCE_SECRETS,
+  resourceSecretsKey,
+  resourceSecretsSchema,
+} from '../../domain/zone/resource-secrets.ts';
+import type { Clients } from '../cloud/clients.ts';
+import { jsonOf, putObject, readObject } from '../cloud/objects.ts';
+import { unseal } from '../cloud/sealing.ts';
+import { keysOf } from './machine-document.ts';
+import { sealForMachine } from './seal-for-machine.ts';
+
+/** Gives a border the Secrets among its zone's initial resources, if it has asked and the zone is still being created. */
+export async function giveResourceSecrets(
+  { s3, kms }: Pick<Clients, 's3' | 'kms'>,
+  { zone, state, facts }: Pick<ZoneManifest, 'zone' | 'state' | 'facts'>,
+  plan: PlanOf<'machine-certificates'>,
+  signal: AbortSignal,
+): Promise<void> {
+  if (plan.role !== 'border' || state !== 'creating') return;
+  const { bucket } = plan;
+  const purpose = secretsRequest(RESOURCE_SECRETS);
+  const request = await readObject(s3, { bucket, key: keysOf(plan).request(purpose) }, signal, 16_384);
+  if (request === undefined) return;
+  const name = { bucket, key: resourceSecretsKey(zone) };
+  // Escaping can double the size, and Base64 adds a third.
+  const stored = await readObject(s3, name, signal, 3 * MAX_SEALED_BYTES);
+  if (stored === undefined) return;
+  const text = await unseal(kms, jsonOf(stored.text, name), `${bucket}/${name.key}`, signal);
+  const entries = readStored(resourceSecretsSchema, text, `the sealed text of "${name.key}"`);
+  const values: SecretValues = (facts?.resources ?? []).flatMap(({ digest }) => {
+    const value = entries[digest];
+    return value === undefined ? [] : [{ name: digest, version: '', value }];
+  });
+  const answer = JSON.stringify(sealForMachine(request.text, purpose, JSON.stringify(values)));
+  const key = keysOf(plan).secrets(RESOURCE_SECRETS);
+  await putObject(s3, { bucket, key }, answer, undefined, { signal, metadata: FORMAT_METADATA });
+}

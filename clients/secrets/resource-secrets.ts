@@ -1,0 +1,37 @@
+import { PutObjectCommand } from '@aws-sdk/client-s3';
+import { createCipheriv, randomBytes } from 'node:crypto';
+import type { AwsClients } from '../../connections/aws.ts';
+import { FORMAT_METADATA } from '../../domain/stored.ts';
+import { resourceSecretsKey } from '../../domain/zone/resource-secrets.ts';
+import { seal } from './store.ts';
+
+/**
+ * Stores the sealed objects of a zone's initial resources, in the form that `unseal` of the signer opens. They are one
+ * S3 object, so that a zone never gets a mixture of two renderings.
+ */
+export async function sendResourceSecrets(
+  aws: Pick<AwsClients, 's3' | 'kms'>,
+  bucket: string,
+  zone: string,
+  rendered: readonly { readonly digest: string; readonly secrets?: string | undefined }[],
+): Promise<void> {
+  const entries = rendered.flatMap(({ digest, secrets }) =>
+    secrets === undefined ? [] : [[digest, secrets]],
+  );
+  if (entries.length === 0) return;
+  const Key = resourceSecretsKey(zone);
+  const place = `${bucket}/${Key}`;
+  const key = randomBytes(32);
+  const nonce = randomBytes(12);
+  const cipher = createCipheriv('aes-256-gcm', key, nonce).setAAD(Buffer.from(place));
+  const text = JSON.stringify(Object.fromEntries(entries));
+  const ciphertext = Buffer.concat([cipher.update(text, 'utf8'), cipher.final()]);
+  const Body = JSON.stringify({
+    algorithm: 'AES-256-GCM',
+    dataKey: await seal(aws, key, place).finally(() => key.fill(0)),
+    nonce: nonce.toString('base64'),
+    authTag: cipher.getAuthTag().toString('base64'),
+    ciphertext: ciphertext.toString('base64'),
+  });
+  await aws.s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body, Metadata: FORMAT_METADATA }));
+}

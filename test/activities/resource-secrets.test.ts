@@ -1,0 +1,222 @@
+/** A Secret among the initial resources, from Helm through the zone store, the signer and the border to a real API server. */
+import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { inspect } from 'node:util';
+import { storedResourceActs } from '../../activities/acts/initial-resources.ts';
+import { storeActs } from '../../activities/acts/store.ts';
+import { connect, type Clients } from '../../activities/cloud/clients.ts';
+import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
+import { mustReadManifest } from '../../activities/cloud/manifests.ts';
+import { putObject, readObject, versionsBelow } from '../../activities/cloud/objects.ts';
+import { authorityEffect } from '../../activities/effects/authority.ts';
+import { machineCertificatesEffect } from '../../activities/effects/machine-certificates.ts';
+import { giveResourceSecrets } from '../../activities/pki/resource-secrets.ts';
+import { generateKey, signingRequest } from '../../agents/host/key-pairs.ts';
+import { specForUpdate } from '../../clients/credentials-in-files.ts';
+import { sendResourceSecrets } from '../../clients/secrets/resource-secrets.ts';
+import {
+  plannedResources,
+  readResources,
+  sendResources,
+  withoutSecretValues,
+  type Rendered,
+} from '../../clients/zones/initial-resources.ts';
+import { connectionOf } from '../../connections/roles.ts';
+import { machineKeys } from '../../domain/machine-config.ts';
+import { parse } from '../../domain/parse.ts';
+import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
+import { resourcesSchema } from '../../domain/zone/initial-resources.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/manifest.ts';
+import { RESOURCE_SECRETS, resourceSecretsFolder } from '../../domain/zone/resource-secrets.ts';
+import { createWorkerRoles, workerRoles } from '../../sandbox/worker-roles.ts';
+import { obtain, TOOLS } from '../../toolchain/index.ts';
+import { GateSecrets } from '../../workers/gate-secrets.ts';
+import { signRenewals } from '../../workers/renewals.ts';
+import { profileIds } from '../agents/machine-fixture.ts';
+import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
+import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-front.ts';
+import { startControlPlane, type ControlPlane } from './control-plane.ts';
+import { startCloud, type Cloud } from './emulator.ts';
+import { knownMachines, noteCertificates } from './known-machine.ts';
+import { effectRunner, inActivity, SETTINGS, someOwner } from './run-effect.ts';
+
+const PASSWORD = 'correct-horse-battery';
+const PIN = '918273645';
+const zone = 'zone06';
+const bucket = 'resource-secrets';
+const { signal } = new AbortController();
+const folder = mkdtempSync(join(tmpdir(), 'zonewright-resource-secrets-'));
+const helm = { program: () => obtain('helm'), kubernetesVersion: TOOLS['kube-apiserver'].version };
+
+const FILES = {
+  'chart/Chart.yaml': 'apiVersion: v2\nname: db\nversion: 1.0.0',
+  'chart/templates/all.yaml': `apiVersion: v1
+kind: Secret
+metadata: { name: db, annotations: { copy: {{ .Values.password }} } }
+data: { password: {{ b64enc .Values.password }} }
+stringData: { random: a{{ randAlphaNum 20 }} }
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: { name: db, annotations: { checksum/secret: "{{ sha256sum .Values.password }}" } }
+`,
+  'bad.yaml': `apiVersion: v1\nkind: Secret\nmetadata: { name: bad }\ntype: kubernetes.io/dockerconfigjson\nstringData: { .dockerconfigjson: "${PIN}" }`,
+  'quoted.yaml': `apiVersion: v1\nkind: Secret\nmetadata: { name: quoted, labels: { pin: "${PIN} !" } }\nstringData: { pin: "${PIN}" }`,
+};
+
+const sourcesWith = (password: string) =>
+  parse(
+    resourcesSchema,
+    [
+      { name: 'db', chart: 'chart', namespace: 'shop', values: { password } },
+      { name: 'bad', path: 'bad.yaml' },
+      { name: 'quoted', path: 'quoted.yaml' },
+    ],
+    'the test',
+  ) ?? [];
+
+let cloud: Cloud;
+let plane: ControlPlane;
+let pki: Clients;
+let border: Awaited<ReturnType<typeof knownMachines>>[number];
+let rendered: Rendered[];
+
+const read = async (key: string) => (await readObject(cloud.clients.s3, { bucket, key }, signal))?.text;
+const put = async (key: string, text: string) =>
+  void (await putObject(cloud.clients.s3, { bucket, key }, text, undefined, { signal }));
+const borderKeys = () => machineKeys(`${border.plan.roleId}:${border.plan.instanceId}`);
+const newReader = () =>
+  new GateSecrets(async () => ({ keys: borderKeys(), get: read, put }), RESOURCE_SECRETS);
+
+async function changeManifest(changes: Partial<ZoneManifest>): Promise<ZoneManifest> {
+  const { manifest } = await mustReadManifest(cloud.clients.s3, { bucket, key: manifestKey(zone) }, signal);
+  await put(manifestKey(zone), JSON.stringify({ ...manifest, ...changes }));
+  return { ...manifest, ...changes };
+}
+
+function assertNoSecret(text: string, where: string): void {
+  for (const form of [PASSWORD, btoa(PASSWORD), hash('sha256', PASSWORD), PIN])
+    assert.ok(!text.includes(form), `${where} has ${form}`);
+}
+
+before(async () => {
+  mkdirSync(join(folder, 'chart/templates'), { recursive: true });
+  for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, name), text);
+  [cloud, plane] = await Promise.all([startCloud(), startControlPlane()]);
+  await cloud.bucket(bucket);
+  const place = { region: REGION, accountId: ACCOUNT, bucket };
+  const own = { region: REGION, endpoint: cloud.front.url, credentials: ADMIN };
+  await createWorkerRoles(own, place);
+  const aws = { ...own, roles: workerRoles(place) };
+  pki = connect({ ...connectionOf({ aws }, 'pki'), requestTimeoutMs: 60_000 });
+
+  const authorities = effectRunner('authority', authorityEffect(cloud.clients, { bucket }));
+  const about = { bucket, prefix: `zones/${zone}/pki`, zone: `${zone}.prod.example.com` };
+  await Promise.all(
+    AUTHORITY_IDS.map((profile) =>
+      authorities.create({ owner: someOwner(`pki/${profile}`), plan: { ...about, profile } }),
+    ),
+  );
+  border = (await knownMachines(cloud, bucket, 6, 'border', 1))[0] ?? assert.fail();
+  const key = await generateKey();
+  for (const id of profileIds('border')) await put(borderKeys().request(id), signingRequest(key, id));
+  const effect = machineCertificatesEffect(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
+  await noteCertificates(cloud, border, await effectRunner('machine-certificates', effect).create(border));
+  rendered = await readResources(sourcesWith(PASSWORD), folder, helm);
+});
+
+after(async () => {
+  for (const client of Object.values(pki)) client.destroy();
+  await Promise.all([cloud.stop(), plane.stop()]);
+  rmSync(folder, { recursive: true, force: true });
+});
+
+test('the plan is the same whatever the values of Secrets are, given or random', async () => {
+  const other = await readResources(sourcesWith('another'), folder, helm);
+  assert.deepEqual(plannedResources(other, {}), plannedResources(rendered, {}));
+  assert.notEqual(other[0]?.secrets, rendered[0]?.secrets);
+});
+
+test('a zone whose chart values were withheld is updated with its unchanged file, which stores none either', async () => {
+  const written = { ...zoneSpec(), resources: sourcesWith(PASSWORD) };
+  const stored = withoutSecretValues(written, rendered);
+  assert.deepEqual(specForUpdate(written, stored, 'zone.yaml', assert.fail), stored);
+  await assert.rejects(readResources(stored.resources ?? [], folder, helm), /the chart's own values/);
+});
+
+test('a Secret reaches Kubernetes, and its value is neither in the store nor in what Temporal is given', async () => {
+  const spec = withoutSecretValues({ ...zoneSpec(), resources: sourcesWith(PASSWORD) }, rendered);
+  const facts = zoneFacts({ resources: plannedResources(rendered, {}) });
+  await sendResourceSecrets(cloud.clients, bucket, zone, rendered);
+  await sendResources(cloud.clients, bucket, rendered);
+  await changeManifest({ state: 'creating', facts });
+
+  const reader = newReader();
+  const acts = storedResourceActs(plane.access.kubernetes, cloud.clients.s3, (digest) => reader.read(digest));
+  /** The workflow's input, and the input and the result or failure of every attempt. */
+  const payloads: unknown[] = [spec, facts];
+  const apply = async ({ digest }: Rendered, stage: number): Promise<string> => {
+    const ref = { bucket, digest, stage };
+    for (const until = Date.now() + 90_000; ; await sleep(1_100)) {
+      const outcome = await inActivity(() => acts['resources.apply'](ref)).catch(
+        (error: Error & { nonRetryable?: boolean }) => error,
+      );
+      payloads.push(ref, outcome);
+      if (!(outcome instanceof Error)) return 'applied';
+      if (outcome.nonRetryable === true || Date.now() > until) return outcome.message;
+      assert.deepEqual((await signRenewals(pki, bucket, signal)).problems, []);
+    }
+  };
+  await sleep(1_000); // S3 times are whole seconds, and the request must be later than the certificates
+  const [db, bad, quoted] = rendered as [Rendered, Rendered, Rendered];
+  for (let stage = 0; stage < (db.stages ?? 0); stage++) assert.equal(await apply(db, stage), 'applied');
+  assert.match(
+    await apply(bad, 0),
+    /Secret "bad" \(bad\.yaml, line 1\).*422 Invalid in data\[\.dockerconfigjson\]/,
+  );
+  assert.match(await apply(quoted, 0), /Secret "quoted"/);
+
+  const { core } = connectKubernetes(plane.access.kubernetes, signal);
+  const name = { name: 'db', namespace: 'shop' };
+  const { data = {}, metadata } = await core.readNamespacedSecret(name);
+  assert.equal(atob(data['password'] ?? ''), PASSWORD);
+  assert.match(atob(data['random'] ?? ''), /^\w{21}$/);
+  assert.deepEqual(metadata?.annotations, { copy: PASSWORD });
+  const { annotations } = (await core.readNamespacedConfigMap(name)).metadata ?? {};
+  assert.deepEqual(annotations, { 'checksum/secret': hash('sha256', PASSWORD) });
+
+  assertNoSecret(
+    inspect(payloads, { depth: null, maxStringLength: null, maxArrayLength: null }),
+    'a payload',
+  );
+  const keys = (await versionsBelow(cloud.clients.s3, bucket, '', signal)).map(({ key }) => key);
+  assert.ok(keys.includes(borderKeys().secrets(RESOURCE_SECRETS)));
+  for (const key of new Set(keys)) assertNoSecret((await read(key)) ?? '', key);
+});
+
+test('only a border gets them, and only while its zone is being created', async () => {
+  const digest = rendered[0]?.digest ?? '';
+  for (const [state, role, isGiven] of [
+    ['active', 'border', false],
+    ['creating', 'worker', false],
+    ['creating', 'border', true],
+  ] as const) {
+    const reader = newReader();
+    await reader.read(digest);
+    await giveResourceSecrets(pki, await changeManifest({ state }), { ...border.plan, role }, signal);
+    assert.equal((await reader.read(digest)) !== undefined, isGiven, `${state} ${role}`);
+  }
+});
+
+test('destroying the zone deletes the sealed Secrets', async () => {
+  const kept = () => versionsBelow(cloud.clients.s3, bucket, resourceSecretsFolder(zone), signal);
+  assert.equal((await kept()).length, 1);
+  await changeManifest({ state: 'destroying' });
+  await inActivity(() => storeActs(cloud.clients, { bucket })['store.purge']({ zone, prefixes: [] }));
+  assert.deepEqual(await kept(), []);
+});
