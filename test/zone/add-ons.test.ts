@@ -1,18 +1,23 @@
 /** A zone that begins with real controllers, by the charts of their projects and under the roles that it gives them. */
 import { DescribeNetworkInterfacesCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
+import { loadContext } from '../../connections/contexts.ts';
+import { connectTemporal } from '../../connections/temporal.ts';
 import { run } from '../../sandbox/network/commands.ts';
 import { entering, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
 import { front, good, root, until } from '../system/person.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { addOnsOf, carryImages, DIARY } from './add-ons.ts';
+import { textIn } from './history-text.ts';
 import { OwnZone } from './own-zone.ts';
 
 const skip = await skipWithout('add-ons', 'helm');
+const PASSWORD = 'correct-horse-battery-staple';
+const LARGE_BYTES = 200_000;
 
 suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, () => {
   const zone = new OwnZone(13);
@@ -54,7 +59,18 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
       chart: join(root, 'examples/resources/greeter'),
       values: { greeting: name },
     });
+    const items = [
+      { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'login' }, stringData: { password: PASSWORD } },
+      {
+        apiVersion: 'v1',
+        kind: 'ConfigMap',
+        metadata: { name: 'large' },
+        data: { text: 'x'.repeat(LARGE_BYTES) },
+      },
+    ];
+    writeFileSync(join(folder, 'data.json'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
     const resources = [
+      { name: 'data', path: join(folder, 'data.json') },
       ...(await addOnsOf(zone.domain, folder)),
       { name: 'web', path: join(root, 'examples/resources/team-web.yaml') },
       ...[greeter('closed', 'web'), greeter('friend', 'web'), greeter('open', 'default')],
@@ -64,6 +80,17 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
     border = await zone.machine('border-0');
   });
   after(() => rmSync(folder, { recursive: true }));
+
+  test('a Secret and a large ConfigMap arrive, and neither is in the history', async (t) => {
+    const encoded = Buffer.from(PASSWORD).toString('base64');
+    assert.equal(await said('secret login', '.data.password'), encoded);
+    assert.equal((await said('configmap large', '.data.text')).length, LARGE_BYTES);
+    const client = await connectTemporal(loadContext('sandbox'));
+    t.after(() => client.connection.close());
+    const history = textIn(await client.workflow.getHandle(`create-${zone.name}`).fetchHistory());
+    assert.ok(history.includes(zone.domain));
+    for (const text of [PASSWORD, encoded, 'x'.repeat(1_000)]) assert.ok(!history.includes(text), text);
+  });
 
   test('the dashboard was waited for, and shows nodes and pods, but no Secrets', async () => {
     assert.equal(await ask('get -n dashboard deploy/dashboard -o jsonpath={.status.readyReplicas}'), '1');

@@ -19,6 +19,7 @@ import { deleteObject, listObjects } from '../../connections/zone-store.ts';
 import { GROUP } from '../../domain/zone/node-labels.ts';
 import { entering, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
 import { front, good, run, until } from '../system/person.ts';
+import { textIn } from './history-text.ts';
 import { OwnZone } from './own-zone.ts';
 import { killOwn } from './web-service.ts';
 
@@ -229,13 +230,3 @@ suite('a host that is not EC2', { timeout: 2_400_000 }, () => {
     assert.equal((await script('none', '--plan')).code, 0);
   });
 });
-
-/** All payloads below a part of a history. */
-const textIn = (part: unknown): string =>
-  part instanceof Uint8Array
-    ? Buffer.from(part).toString()
-    : typeof part === 'object'
-      ? Object.values(part ?? {})
-          .map(textIn)
-          .join('')
-      : String(part);
