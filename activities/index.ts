@@ -1,52 +1,54 @@
 import type { Client } from '@temporalio/client';
-import { acting, looking } from './frame/act.ts';
-import { activitiesOf } from './frame/activities-of.ts';
-import { authorityEffect } from './effects/authority.ts';
+import { amendActs, tagActs } from './acts/amend.ts';
+import { backupsActs } from './acts/backups.ts';
+import { bakeActs } from './acts/bake.ts';
 import type { catchUpActs } from './acts/catch-up.ts';
 import { cutOffActs } from './acts/cut-off.ts';
-import { createActs } from './acts/index.ts';
+import { environmentActs } from './acts/environment.ts';
+import { instanceActs } from './acts/instances.ts';
+import { leftoversActs } from './acts/leftovers.ts';
+import { manifestActs } from './acts/manifests.ts';
+import { planActs, planChecks, planMeans } from './acts/plans.ts';
 import { revivalActs } from './acts/revival.ts';
 import { scheduleActs } from './acts/schedules.ts';
-import type { createZoneActs } from './acts/zone.ts';
-import { createLooks } from './looks/index.ts';
-import type { ActivitySettings } from './settings.ts';
-import type { storedResourceLooks } from './looks/initial-resources.ts';
-import type { createZoneLooks } from './looks/zone.ts';
+import { servicesRecordActs } from './acts/services-record.ts';
+import { storeActs } from './acts/store.ts';
 import type { Clients } from './cloud/clients.ts';
 import { fenceReader, permitsOf } from './cloud/fences.ts';
-import { dataVolumeEffect } from './effects/data-volume.ts';
-import { delegationSetEffect } from './effects/delegation-set.ts';
-import { dnsRecordsEffect } from './effects/dns-records.ts';
-import type { Effects, EffectSettings } from './frame/effect-types.ts';
-import { elasticIpAssociationEffect } from './effects/elastic-ip-association.ts';
-import { elasticIpEffect } from './effects/elastic-ip.ts';
-import { environmentNamesEffect } from './effects/environment-names.ts';
-import { etcdBackupEffect } from './effects/etcd-backup.ts';
-import { healthCheckEffect } from './effects/health-check.ts';
+import { planStore } from './cloud/stored-plan.ts';
+import { authorityEffect } from './effects/authority.ts';
+import { dnsRecordsEffect, environmentNamesEffect, healthCheckEffect } from './effects/dns-records.ts';
+import { elasticIpAssociationEffect, elasticIpEffect, networkInterfaceEffect } from './effects/elastic-ip.ts';
+import { etcdBackupEffect, snapshotCopyEffect } from './effects/etcd-backup.ts';
 import { hostEffect } from './effects/host.ts';
-import { hostedZoneEffect } from './effects/hosted-zone.ts';
-import { imageVerificationEffect } from './effects/image-verification.ts';
-import { imageEffect } from './effects/image.ts';
-import { instanceProfileEffect } from './effects/instance-profile.ts';
-import { instanceHaltEffect } from './effects/instance-halt.ts';
-import { instanceEffect } from './effects/instance.ts';
-import { internetGatewayEffect } from './effects/internet-gateway.ts';
+import { delegationSetEffect, hostedZoneEffect } from './effects/hosted-zone.ts';
+import { imageEffect, imageVerificationEffect } from './effects/image.ts';
+import { dataVolumeEffect, instanceEffect, instanceHaltEffect } from './effects/instance.ts';
 import { loadBalancerEffect } from './effects/load-balancer.ts';
 import { machineCertificatesEffect } from './effects/machine-certificates.ts';
-import { natGatewayEffect } from './effects/nat-gateway.ts';
 import { networkAclEffect } from './effects/network-acl.ts';
-import { networkInterfaceEffect } from './effects/network-interface.ts';
-import { roleEffect, type RoleSettings } from './effects/role.ts';
-import { routeTableEffect } from './effects/route-table.ts';
-import { routeEffect } from './effects/route.ts';
-import { s3EndpointEffect } from './effects/s3-endpoint.ts';
-import { securityGroupRulesEffect } from './effects/security-group-rules.ts';
-import { securityGroupEffect } from './effects/security-group.ts';
-import { snapshotCopyEffect } from './effects/snapshot-copy.ts';
+import { instanceProfileEffect, roleEffect, type RoleSettings } from './effects/role.ts';
+import { natGatewayEffect, routeEffect, routeTableEffect } from './effects/route-table.ts';
+import { securityGroupEffect, securityGroupRulesEffect } from './effects/security-group.ts';
 import { storeDocumentEffect, type StoreSettings } from './effects/store-document.ts';
-import { subnetEffect } from './effects/subnet.ts';
-import { vpcEffect } from './effects/vpc.ts';
-import type { ZoneEffects } from './zone.ts';
+import { internetGatewayEffect, s3EndpointEffect, subnetEffect, vpcEffect } from './effects/vpc.ts';
+import { acting, looking } from './frame/act.ts';
+import type { Effects, EffectSettings } from './frame/effect-types.ts';
+import { activitiesOf } from './frame/effect.ts';
+import { accountLooks } from './looks/account.ts';
+import { adoptionLooks } from './looks/adoption.ts';
+import { backupsLooks } from './looks/backups.ts';
+import { dnsLooks, stillLedLooks } from './looks/dns.ts';
+import { driftLooks } from './looks/drift.ts';
+import { imageLooks } from './looks/images.ts';
+import { renderedLooks, type storedResourceLooks } from './looks/initial-resources.ts';
+import { instanceLooks, machineLooks } from './looks/machines.ts';
+import { manifestLooks } from './looks/manifests.ts';
+import { planLooks } from './looks/plans.ts';
+import { servicesRecordLooks } from './looks/services-record.ts';
+import { sweepLooks } from './looks/sweep.ts';
+import type { ActivitySettings } from './settings.ts';
+import type { createZoneActs, createZoneLooks, ZoneEffects } from './zone.ts';
 
 type PkiEffects = Pick<Effects, 'authority' | 'machine-certificates'>;
 type AwsEffects = Omit<Effects, keyof PkiEffects | keyof ZoneEffects>;
@@ -134,3 +136,40 @@ export type Acts = ReturnType<typeof createActs> &
   ReturnType<typeof cutOffActs> &
   ReturnType<typeof revivalActs> &
   ReturnType<typeof scheduleActs>;
+
+/** Activities that change something and have no undo: each needs the lease of its operation. */
+const createActs = (clients: Clients, effects: Partial<Effects>, settings: ActivitySettings) => ({
+  ...amendActs(effects),
+  ...backupsActs(clients),
+  ...bakeActs(clients),
+  ...environmentActs(clients),
+  ...instanceActs(clients),
+  ...leftoversActs(clients, effects, settings),
+  ...manifestActs(clients, settings),
+  ...planActs(
+    planStore(clients.s3, settings.bucket),
+    planMeans(clients, settings.bucket),
+    planChecks(clients, settings.bucket),
+  ),
+  ...servicesRecordActs(clients),
+  ...storeActs(clients, settings),
+  ...tagActs(clients, effects),
+});
+
+/** Activities that look or wait, and change nothing. */
+export const createLooks = (clients: Clients, effects: Partial<Effects>, settings: ActivitySettings) => ({
+  ...accountLooks(clients),
+  ...adoptionLooks(clients, effects, settings),
+  ...backupsLooks(clients),
+  ...dnsLooks(settings),
+  ...driftLooks(clients, effects, settings),
+  ...imageLooks(clients),
+  ...instanceLooks(clients, settings),
+  ...machineLooks(clients, settings),
+  ...manifestLooks(clients),
+  ...renderedLooks(clients),
+  ...planLooks(planStore(clients.s3, settings.bucket)),
+  ...servicesRecordLooks(clients),
+  ...stillLedLooks(clients, settings),
+  ...sweepLooks(clients, effects, settings),
+});

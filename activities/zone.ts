@@ -1,25 +1,48 @@
+import type { ZONE_KINDS } from '../domain/resources/index.ts';
+import { backupActs } from './acts/backup.ts';
+import { bootstrapActs } from './acts/bootstrap.ts';
+import { catchUpActs } from './acts/catch-up.ts';
+import { clusterMadeActs } from './acts/cluster-made.ts';
+import { etcdActs, etcdMemberActs } from './acts/etcd.ts';
+import { initialResourceActs, storedResourceActs } from './acts/initial-resources.ts';
+import { nodeActs } from './acts/nodes.ts';
+import { podActs } from './acts/pods.ts';
+import { restoredActs } from './acts/restored.ts';
+import { serviceActs } from './acts/services.ts';
+import { etcdOf } from './cloud/etcd.ts';
 import type { Permits } from './cloud/fences.ts';
+import { disruptionBudgetEffect } from './effects/disruption-budget.ts';
+import { discoveryMemberEffect, etcdMemberEffect, etcdVoterEffect } from './effects/etcd-member.ts';
+import {
+  nodeAdmissionEffect,
+  nodeCordonEffect,
+  nodeEffect,
+  nodeLabelsEffect,
+  nodeOutOfServiceEffect,
+  nodeWithdrawalEffect,
+} from './effects/node.ts';
+import { serviceDefinitionEffect, servicePlacementEffect } from './effects/service-definition.ts';
+import {
+  serviceGenerationEffect,
+  serviceGrowthEffect,
+  serviceShrinkEffect,
+  serviceWithdrawalEffect,
+} from './effects/service-generation.ts';
 import { acting, looking } from './frame/act.ts';
 import { eager } from './frame/eager.ts';
-import { activitiesOf } from './frame/activities-of.ts';
-import { etcdOf } from './cloud/etcd.ts';
-import { createZoneActs } from './acts/zone.ts';
-import { storedResourceLooks } from './looks/initial-resources.ts';
-import { createZoneLooks } from './looks/zone.ts';
-import type { ZoneAccess } from './zone-access.ts';
-import { discoveryMemberEffect } from './effects/discovery-member.ts';
-import { etcdMemberEffect } from './effects/etcd-member.ts';
-import { etcdVoterEffect } from './effects/etcd-voter.ts';
 import type { Effects, EffectSettings } from './frame/effect-types.ts';
-import { nodeAdmissionEffect } from './effects/node-admission.ts';
-import { nodeCordonEffect } from './effects/node-cordon.ts';
-import { nodeLabelsEffect } from './effects/node-labels.ts';
-import { nodeOutOfServiceEffect } from './effects/node-out-of-service.ts';
-import { nodeWithdrawalEffect } from './effects/node-withdrawal.ts';
-import { nodeEffect } from './effects/node.ts';
-import type { ZONE_KINDS } from '../domain/resources/index.ts';
-import { createServiceEffects } from './service-effects.ts';
-import { catchUpActs } from './acts/catch-up.ts';
+import { activitiesOf } from './frame/effect.ts';
+import { clusterMadeLooks } from './looks/cluster-made.ts';
+import { discoveryLooks } from './looks/discovery.ts';
+import { etcdMemberLooks } from './looks/etcd-members.ts';
+import { healthLooks } from './looks/health.ts';
+import { objectLooks, storedResourceLooks } from './looks/initial-resources.ts';
+import { kubernetesLooks } from './looks/kubernetes.ts';
+import { nodeLooks } from './looks/nodes.ts';
+import { serviceLooks } from './looks/services.ts';
+import type { GateAccess, ServicesAccess } from './services/access.ts';
+import { lookingOn } from './services/changes.ts';
+import type { ZoneAccess } from './zone-access.ts';
 
 /** Kinds that only a machine of the zone can make. Apart from the others: their libraries take 40 MB of a worker. */
 export type ZoneEffects = Pick<Effects, (typeof ZONE_KINDS)[number]>;
@@ -56,3 +79,51 @@ export const createZoneActivities = (
   };
   return { ...all, 'node.ready': eager(all['node.ready']), 'pod.answers': eager(all['pod.answers']) };
 };
+
+/** Acts on what runs in a zone, which its own worker does. */
+export const createZoneActs = ({ kubernetes, etcd, discovery, backups, resourceSecrets }: ZoneAccess) => ({
+  ...backupActs(etcd, backups),
+  ...bootstrapActs(kubernetes),
+  ...clusterMadeActs(kubernetes),
+  ...etcdActs(etcd),
+  ...etcdMemberActs(etcdOf({ kubernetes: etcd, discovery })),
+  ...initialResourceActs(kubernetes),
+  ...nodeActs({ kubernetes, discovery }),
+  ...podActs(kubernetes),
+  ...restoredActs(etcd),
+  ...serviceActs({ kubernetes, discovery }),
+  ...storedResourceActs(kubernetes, backups.s3, resourceSecrets),
+});
+
+/** Looks that dial machines of a zone, and so run on its own worker. */
+export function createZoneLooks({
+  kubernetes,
+  etcd,
+  discovery,
+  gateSecret,
+}: Omit<ZoneAccess, 'backups'> & GateAccess) {
+  const gates = {
+    ...discoveryLooks(discovery),
+    ...etcdMemberLooks(etcdOf({ kubernetes: etcd, discovery })),
+    ...kubernetesLooks(kubernetes),
+  };
+  return {
+    ...gates,
+    ...clusterMadeLooks(kubernetes),
+    ...healthLooks(kubernetes, gates),
+    ...objectLooks(kubernetes),
+    ...nodeLooks(kubernetes),
+    ...serviceLooks({ kubernetes, discovery, gateSecret }),
+  };
+}
+
+/** What a service consists of, as the worker of its zone makes and unmakes it. */
+export const createServiceEffects = (access: ServicesAccess, settings: Pick<EffectSettings, 'pollMs'>) => ({
+  'disruption-budget': disruptionBudgetEffect(access),
+  'service-placement': servicePlacementEffect(access.kubernetes),
+  'service-definition': serviceDefinitionEffect(access),
+  'service-generation': lookingOn(access, serviceGenerationEffect(access, settings)),
+  'service-growth': lookingOn(access, serviceGrowthEffect(access, settings)),
+  'service-withdrawal': lookingOn(access, serviceWithdrawalEffect(access, settings)),
+  'service-shrink': lookingOn(access, serviceShrinkEffect(access, settings)),
+});

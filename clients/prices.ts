@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { parse } from '../domain/parse.ts';
-import { priceListSchema, type PriceList } from '../domain/prices.ts';
+import { priceListSchema, type PriceList } from '../domain/costs.ts';
 import { readYamlFile } from './yaml-file.ts';
 
 /** The list that comes with zonewright. */

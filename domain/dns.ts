@@ -1,5 +1,4 @@
 /** What DNS answers, and who serves a name by it. Sockets are in `connections/dns-lookup.ts`. */
-import { plainName } from './dns-names.ts';
 
 // RFC 1035, 3596
 export const RECORD_TYPES = { A: 1, NS: 2, CNAME: 5, SOA: 6, TXT: 16, AAAA: 28 } as const;
@@ -81,3 +80,10 @@ export async function delegatedTo(
   // A delegation is a referral, in the authority section; a server that also serves the domain answers itself.
   return [...new Set(valuesOfType([...answers, ...authority], 'NS', domain))];
 }
+
+/** A domain name as people write it: Route 53 answers `*` as `\052`, and servers end names with a dot. */
+export const plainName = (name: string | undefined): string =>
+  (name ?? '')
+    .replaceAll(String.raw`\052`, '*')
+    .replace(/\.$/, '')
+    .toLowerCase();

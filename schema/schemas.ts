@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { notifySchema } from '../clients/notify/settings.ts';
 import { policySchema } from '../clients/slack/policy.ts';
 import { contextSchema } from '../domain/context.ts';
-import { priceListSchema } from '../domain/prices.ts';
+import { priceListSchema } from '../domain/costs.ts';
 import { recipeFileSchema } from '../domain/recipe.ts';
 import { servicesSchema } from '../domain/services/spec.ts';
 import { zoneFileSchema } from '../domain/zone/spec.ts';

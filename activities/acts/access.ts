@@ -1,8 +1,12 @@
+import { GetCallerIdentityCommand, type STSClient } from '@aws-sdk/client-sts';
+import type { HttpRequest } from '@smithy/types';
 import { Context } from '@temporalio/activity';
 import {
   accessRequestSchema,
   groupOf,
   passRecordKey,
+  provenText,
+  PROVES,
   type AccessRequest,
   type Pass,
   type PassRecord,
@@ -10,17 +14,17 @@ import {
 } from '../../domain/access.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
+import { sha256Hex } from '../../domain/hash.ts';
 import { parse } from '../../domain/parse.ts';
 import type { AuthorityId } from '../../domain/pki/authorities.ts';
 import { authoritiesFolder } from '../../domain/zone/access-steps.ts';
-import { isAlreadyThere } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
+import { isAlreadyThere } from '../cloud/cloud-errors.ts';
 import { putObject } from '../cloud/objects.ts';
 import { asActivity } from '../frame/failures.ts';
 import { openAuthority } from '../pki/authority-store.ts';
 import { serialFor } from '../pki/authority.ts';
 import { beginningOf } from '../pki/certificate.ts';
-import { callerOf } from '../pki/caller.ts';
 import { signKey, strongKey } from '../pki/sign-request.ts';
 import { signSshCertificate, sshPublicKey } from '../pki/ssh-certificate.ts';
 
@@ -98,4 +102,43 @@ async function writeDown(
   } catch (error) {
     if (!isAlreadyThere(error)) throw error;
   }
+}
+
+// Who a person is, by AWS's word: they sign a request to STS, and the signer sends it.
+
+/** Nothing else of a proof reaches STS: neither another action nor another host can be asked for with it. */
+const OF_PROOFS = new Set([
+  ...['authorization', 'host', 'content-type', 'x-amz-date', 'x-amz-security-token', 'x-amz-content-sha256'],
+  ...['amz-sdk-invocation-id', 'amz-sdk-request', 'x-amz-user-agent', PROVES],
+]);
+
+/**
+ * The ARN of who signed a request for access.
+ *
+ * @throws {ZonewrightError} `GateFailed` when it was signed for another zone or key; what STS says when it takes it from nobody
+ */
+async function callerOf(
+  sts: STSClient,
+  { proof, ...request }: AccessRequest,
+  signal: AbortSignal,
+): Promise<string> {
+  const signed = /SignedHeaders=([^,\s]+)/.exec(proof['authorization'] ?? '')?.[1]?.split(';') ?? [];
+  if (!signed.includes(PROVES) || proof[PROVES] !== sha256Hex(provenText(request)))
+    throw new ZonewrightError(
+      'GateFailed',
+      `Cannot let anybody into zone "${request.zone}": the proof was not signed for this zone and key`,
+    );
+  const command = new GetCallerIdentityCommand({});
+  const headers = Object.fromEntries(Object.entries(proof).filter(([name]) => OF_PROOFS.has(name)));
+  command.middlewareStack.add(
+    (next) => (args) => {
+      // In place of the worker's own signature.
+      const sent = args.request as HttpRequest;
+      sent.headers = { 'content-length': sent.headers['content-length'] ?? '', ...headers };
+      return next(args);
+    },
+    { name: 'asSigned', step: 'deserialize', priority: 'low' },
+  );
+  const { Arn = '' } = await sts.send(command, { abortSignal: signal });
+  return Arn;
 }

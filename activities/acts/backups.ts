@@ -1,16 +1,15 @@
 import { Context } from '@temporalio/activity';
 import { backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { readBackups, type Backup } from '../../domain/etcd/catalogue.ts';
-import { combinedRules, planRetention, type Retention } from '../../domain/etcd/retention.ts';
 import { changeRetention } from '../../domain/etcd/retention-record.ts';
+import { combinedRules, planRetention, type Retention } from '../../domain/etcd/retention.ts';
 import { storeOf, type BackupsOf } from '../cloud/backup-store.ts';
 import type { Clients } from '../cloud/clients.ts';
-import { deleteVersion, putObject, versionsBelow } from '../cloud/objects.ts';
-import { putOnce } from '../cloud/put-once.ts';
+import { deleteVersion, putObject, putOnce, versionsBelow } from '../cloud/objects.ts';
 import { abortUploads } from '../cloud/upload.ts';
 import { removeBackup } from '../effects/etcd-backup.ts';
-import { asActivity } from '../frame/failures.ts';
 import { surelyNow, temporalNow } from '../frame/clock.ts';
+import { asActivity } from '../frame/failures.ts';
 
 interface BackupFolder {
   readonly bucket: string;

@@ -5,10 +5,9 @@
 import { parse } from '../../domain/parse.ts';
 import { resources, type PlanOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import { createOnce } from '../frame/create-effect.ts';
 import type { Effects, EffectSettings } from '../frame/effect-types.ts';
+import { createOnce, removeAll } from '../frame/effect.ts';
 import { asActivity } from '../frame/failures.ts';
-import { removeAll } from '../frame/remove-effect.ts';
 
 /** What lies in an etcd alone, and is found there by its name. */
 export type InEtcd = 'discovery-member' | 'service-definition' | 'node-admission' | 'node';

@@ -1,20 +1,26 @@
+import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
-import type { Client, WorkflowExecutionInfo } from '@temporalio/client';
+import { WorkflowNotFoundError, type Client, type WorkflowExecutionInfo } from '@temporalio/client';
+import { defaultPayloadConverter, type Payload } from '@temporalio/common';
+import type { temporal } from '@temporalio/proto';
+import { z } from 'zod';
 import type { CutOff } from '../../domain/cut-off.ts';
-import type { Past } from '../../domain/explain.ts';
+import type { Past, StepView } from '../../domain/explain.ts';
 import { operationFolder, runText } from '../../domain/kept-text.ts';
-import { firstRunOf, operationOf } from '../../domain/operation-id.ts';
+import { firstRunOf, operationOf, workflowIdOf } from '../../domain/operation-id.ts';
 import type { OperationInput } from '../../domain/operations/row.ts';
+import { reasonSuffix } from '../../domain/people.ts';
+import { printable } from '../../domain/printable.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
-import { FORMAT_METADATA } from '../../domain/stored.ts';
+import { FORMAT_METADATA, readStored, skipUnreadable } from '../../domain/stored.ts';
+import { queryMatch } from '../../domain/visibility-query.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { isAlreadyThere } from '../cloud/cloud-errors.ts';
-import { endIn, inputIn, stepsIn } from '../cloud/history.ts';
 import { putObject, readObject } from '../cloud/objects.ts';
 import { mustReadPages, planStore } from '../cloud/stored-plan.ts';
+import type { Effects } from '../frame/effect-types.ts';
 import { asActivity } from '../frame/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
-import { forgotten, type FirstMade } from './forgotten.ts';
 import { livesOf } from './lives.ts';
 
 const QUERY = `${SEARCH_ATTRIBUTES.operation} IS NOT NULL AND (ExecutionStatus = 'Terminated' OR ExecutionStatus = 'TimedOut')`;
@@ -108,4 +114,119 @@ async function isAtWork(temporal: Client, info: WorkflowExecutionInfo): Promise<
   const { operation, workflowId, type } = cutOffOf(info);
   const holder = { operation, workflowId, firstRunId: firstRunOf(info), type };
   return (await livesOf(temporal, [holder])).get(operation) === 'at work';
+}
+
+/** Whoever works on no zone makes these before anything else, and they go last. */
+export type FirstMade = Pick<Effects, 'vpc' | 'role'>;
+
+interface Where {
+  readonly s3: S3Client;
+  readonly bucket: string;
+  readonly environment: string;
+}
+
+/** Operations that left something outside of zones, and of which Temporal knows nothing any more. */
+export async function forgotten(
+  effects: FirstMade,
+  temporal: Client,
+  where: Where,
+  signal: AbortSignal,
+): Promise<CutOff[]> {
+  const { environment } = where;
+  const left = await Promise.all(
+    [effects.vpc, effects.role].map(({ leftovers }) =>
+      leftovers === 'with its parent' ? [] : leftovers({ environment }, { signal }),
+    ),
+  );
+  const mine = left.flat().filter(({ zone }) => zone === undefined);
+  const found: CutOff[] = [];
+  for (const operation of new Set(mine.flatMap((one) => one.operation ?? [])))
+    if (!(await isKnown(temporal, operation))) found.push(await asRecorded(where, operation, signal));
+  return found;
+}
+
+/** Whoever is at work is the latest run of its workflow id, which the server knows at once; others it lists. */
+async function isKnown(temporal: Client, operation: string): Promise<boolean> {
+  const workflowId = workflowIdOf(operation);
+  try {
+    if (operationOf(await temporal.workflow.getHandle(workflowId).describe()) === operation) return true;
+  } catch (error) {
+    if (error instanceof WorkflowNotFoundError) return false;
+    throw error;
+  }
+  for await (const run of temporal.workflow.list({ query: queryMatch('WorkflowId', workflowId) }))
+    if (operationOf(run) === operation) return true;
+  return false;
+}
+
+const endingSchema = z.object({ type: z.string(), outcome: z.string() });
+
+/** Without a readable record the operation may still be running, on another Temporal server. */
+export async function asRecorded(
+  { s3, bucket }: Where,
+  operation: string,
+  signal: AbortSignal,
+): Promise<CutOff> {
+  const key = `${operationFolder(operation)}1.json`;
+  const reading = readObject(s3, { bucket, key }, signal).then(
+    (object) => object && readStored(endingSchema, object.text, `record "${key}"`),
+  );
+  const ending = await skipUnreadable(reading, ({ message }) => Context.current().log.warn(message));
+  const about = { operation, workflowId: workflowIdOf(operation) };
+  if (ending === undefined) return { ...about, type: 'unknown', outcome: 'unknown' };
+  return { ...about, type: ending.type, outcome: ending.outcome === 'kept' ? 'kept' : 'forgotten' };
+}
+
+// What the history of an operation says of it, for one that cannot say so itself any more.
+
+type Event = temporal.api.history.v1.IHistoryEvent;
+type Payloads = temporal.api.common.v1.IPayloads | null | undefined;
+
+const first = <T>(payloads: Payloads): T | undefined => {
+  const [payload] = payloads?.payloads ?? [];
+  return payload && defaultPayloadConverter.fromPayload<T>(payload as Payload);
+};
+
+const timeOf = ({ eventTime }: Event): string =>
+  new Date(Number(eventTime?.seconds ?? 0) * 1_000).toISOString();
+
+/** What it was started with. */
+const inputIn = (events: readonly Event[]): Partial<OperationInput> =>
+  first(events[0]?.workflowExecutionStartedEventAttributes?.input) ?? {};
+
+/** Who terminated it and why. */
+function endIn(events: readonly Event[]): string {
+  const terminated = events.at(-1)?.workflowExecutionTerminatedEventAttributes;
+  if (!terminated) return 'it took longer than it may';
+  return `terminated by ${printable(terminated.identity || 'somebody')}${reasonSuffix(terminated.reason ?? '')}`;
+}
+
+/** Its steps as far as they came. One that was asked for and never answered may have taken effect: it is `left`. */
+function stepsIn(events: readonly Event[]): StepView[] {
+  const steps = new Map<string, StepView>();
+  const scheduled = new Map<string, { readonly step: string; readonly verb: string }>();
+  for (const event of events) {
+    const asked = event.activityTaskScheduledEventAttributes;
+    if (asked) {
+      const [, verb = ''] = asked.activityType?.name?.split('.') ?? [];
+      const step = first<{ owner?: { step?: string } } | null>(asked.input)?.owner?.step;
+      if (step === undefined || !['create', 'delete'].includes(verb)) continue;
+      scheduled.set(String(event.eventId), { step, verb });
+      if (verb === 'create')
+        steps.set(step, { step, summary: step, state: 'left', startedAt: timeOf(event) });
+    }
+    const answered = event.activityTaskCompletedEventAttributes;
+    const about = answered && scheduled.get(String(answered.scheduledEventId));
+    const view = about && steps.get(about.step);
+    if (!view) continue;
+    const made = first<{ id?: string } | null>(answered.result)?.id;
+    const state = about.verb === 'create' ? 'done' : 'undone';
+    steps.set(about.step, {
+      ...view,
+      state,
+      endedAt: timeOf(event),
+      ...(made === undefined ? {} : { made }),
+    });
+  }
+  return [...steps.values()];
 }

@@ -4,7 +4,7 @@ import { ENVIRONMENT_KEY, type EnvironmentRecord } from '../../domain/environmen
 import type { Clients } from '../cloud/clients.ts';
 import { readEnvironment } from '../cloud/environment.ts';
 import { fenceReader } from '../cloud/fences.ts';
-import { writeSeen } from '../cloud/put-once.ts';
+import { writeSeen } from '../cloud/objects.ts';
 import { asActivity } from '../frame/failures.ts';
 
 /** What an operation writes of where the names of its environment lead. */

@@ -1,7 +1,9 @@
 import { Context } from '@temporalio/activity';
 import type { Etcd3 } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { alarmsOf, lendEtcd, type EtcdAccess } from '../cloud/etcd.ts';
+import type { MemberOf } from '../../domain/resources/etcd-member.ts';
+import { alarmsOf, lendEtcd, type EtcdAccess, type EtcdOf } from '../cloud/etcd.ts';
+import { forgetMember } from '../effects/etcd-member.ts';
 import { asActivity } from '../frame/failures.ts';
 
 export type { EtcdAccess } from '../cloud/etcd.ts';
@@ -53,3 +55,10 @@ async function health(client: Etcd3, expected: number | undefined): Promise<Etcd
     })),
   };
 }
+
+export const etcdMemberActs = (of: EtcdOf) => ({
+  /** Removes a member, however it came in; projected once more right before. Succeeds when it is gone. */
+  'etcd.remove': asActivity('remove an etcd member', (member: MemberOf) =>
+    forgetMember(of(member.cluster), member, Context.current().cancellationSignal),
+  ),
+});

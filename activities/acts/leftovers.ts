@@ -10,7 +10,7 @@ import type { LostZone } from '../../domain/zone/wipe.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { fromCloudError } from '../cloud/cloud-errors.ts';
 import { mayChange } from '../cloud/leave.ts';
-import { emptyFolders } from '../cloud/object-removal.ts';
+import { emptyFolders } from '../cloud/objects.ts';
 import { asActivity } from '../frame/failures.ts';
 import type { Effects } from '../frame/effect-types.ts';
 import { findLeftovers, leftOf, type AnyEffect, type Item, type Left, type Sweep } from '../looks/sweep.ts';

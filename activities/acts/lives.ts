@@ -1,8 +1,13 @@
-import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
+import {
+  WorkflowNotFoundError,
+  type Client,
+  type WorkflowExecutionDescription,
+  type WorkflowHandle,
+} from '@temporalio/client';
+import proto from '@temporalio/proto';
 import type { AdmissionRequest, Holder, Life } from '../../domain/keeper/leases.ts';
 import { operationIdOf } from '../../domain/operation-id.ts';
-import { mayStillAct } from './given-up.ts';
-import { runsFrom } from './runs.ts';
+import { QUEUES } from '../../domain/queues.ts';
 
 /** How operations end that have waited for what they had begun. */
 const BY_ITSELF: readonly string[] = ['COMPLETED', 'FAILED', 'CANCELLED'];
@@ -60,4 +65,59 @@ export async function withGivenUp(
     return mayStillAct(events, quietMs) ? [[operation, 'lost']] : [];
   });
   return new Map([...lives, ...(await Promise.all(lost)).flat()]);
+}
+
+type Event = NonNullable<Awaited<ReturnType<WorkflowHandle['fetchHistory']>>['events']>[number];
+type Span = NonNullable<Event['eventTime']>;
+
+const msOf = (span: Span | null | undefined): number =>
+  Number(span?.seconds ?? 0) * 1_000 + (span?.nanos ?? 0) / 1_000_000;
+
+/**
+ * True when requests of a closed operation may take effect after its end, however it ended: the worker of an activity
+ * that timed out may be cut off and act all the same, until that attempt has had its time.
+ *
+ * @param runs events of each run of the operation
+ * @param quietMs how long a request may take, and the look at the fence that it rests on
+ */
+function mayStillAct(runs: readonly (readonly Event[])[], quietMs: number): boolean {
+  const closedAtMs = msOf(runs.at(-1)?.at(-1)?.eventTime);
+  return runs.some((events) => leavesSomething(events, closedAtMs - quietMs));
+}
+
+/** @param sinceMs an attempt whose time was over by then has done what it will ever do */
+function leavesSomething(events: readonly Event[], sinceMs: number): boolean {
+  const open = new Map<string, number>();
+  for (const event of events) {
+    const scheduled = event.activityTaskScheduledEventAttributes;
+    // Who asks for admission changes nothing.
+    if (scheduled && scheduled.taskQueue?.name !== QUEUES.keeper)
+      open.set(String(event.eventId), msOf(scheduled.startToCloseTimeout));
+    const started = event.activityTaskStartedEventAttributes;
+    const timedOut = event.activityTaskTimedOutEventAttributes;
+    const givenUp = started?.lastFailure?.timeoutFailureInfo ? started : timedOut;
+    const attemptMs = open.get(String(givenUp?.scheduledEventId));
+    if (attemptMs !== undefined && msOf(event.eventTime) + attemptMs > sinceMs) return true;
+    const closed =
+      timedOut ??
+      event.activityTaskCompletedEventAttributes ??
+      event.activityTaskFailedEventAttributes ??
+      event.activityTaskCanceledEventAttributes;
+    if (closed) open.delete(String(closed.scheduledEventId));
+  }
+  // What nobody waited for when the operation closed is at work still.
+  return open.size > 0;
+}
+
+const { HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT } = proto.temporal.api.enums.v1.HistoryEventFilterType;
+
+/** Ids of a run and of those that followed it, each when the one before went on as a new run. */
+async function runsFrom(temporal: Client, workflowId: string, runId: string): Promise<string[]> {
+  const { history } = await temporal.workflowService.getWorkflowExecutionHistory({
+    namespace: temporal.options.namespace,
+    execution: { workflowId, runId },
+    historyEventFilterType: HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT,
+  });
+  const next = history?.events?.at(-1)?.workflowExecutionContinuedAsNewEventAttributes?.newExecutionRunId;
+  return next ? [runId, ...(await runsFrom(temporal, workflowId, next))] : [runId];
 }

@@ -7,7 +7,7 @@ import {
   type RecordedService,
   type ServicesRecord,
 } from '../../domain/services/record.ts';
-import { readStored } from '../../domain/stored.ts';
+import { withRegistrations } from '../../domain/services/registrations.ts';
 import {
   currentRevisions,
   revisionsKey,
@@ -16,11 +16,10 @@ import {
   type Revision,
   type Revisions,
 } from '../../domain/services/revisions.ts';
-import { withRegistrations } from '../../domain/services/registrations.ts';
 import { servicesKey, servicesText } from '../../domain/services/spec.ts';
+import { readStored } from '../../domain/stored.ts';
 import type { Clients } from '../cloud/clients.ts';
-import { readObject } from '../cloud/objects.ts';
-import { writeSeen } from '../cloud/put-once.ts';
+import { readObject, writeSeen } from '../cloud/objects.ts';
 import { planStore } from '../cloud/stored-plan.ts';
 import { readActiveGround, readZoneServices, type ServicesName } from '../cloud/zone-services.ts';
 import { asActivity } from '../frame/failures.ts';

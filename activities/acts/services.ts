@@ -12,7 +12,7 @@ import { mustBeWell, type Instances } from '../services/instances.ts';
 import { forgetCoordination, writeDefinition } from '../services/definitions.ts';
 import { routingOf } from '../services/witnessed-routing.ts';
 import { leftOf } from '../services/retreat.ts';
-import { keepLooking } from '../services/keep-looking.ts';
+import { keepLooking } from '../services/changes.ts';
 import { changeSet, connectCluster, listSets, readSet, settledNotes } from '../services/sets.ts';
 
 /** Starts what a service needs, and takes away what it, or a generation of it, has no more use for. */

@@ -1,16 +1,14 @@
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { operationFolder, pageKey, type PageName } from '../../domain/kept-text.ts';
+import { FORMAT_METADATA } from '../../domain/stored.ts';
 import { machineFolders } from '../../domain/zone/destroy.ts';
 import { manifestKey } from '../../domain/zone/manifest.ts';
 import { resourceSecretsFolder } from '../../domain/zone/resource-secrets.ts';
-import { FORMAT_METADATA } from '../../domain/stored.ts';
 import type { Clients } from '../cloud/clients.ts';
-import { emptyFolders } from '../cloud/object-removal.ts';
-import { putObject } from '../cloud/objects.ts';
-import { putOnce } from '../cloud/put-once.ts';
 import { mayChange } from '../cloud/leave.ts';
 import { mustReadManifest } from '../cloud/manifests.ts';
+import { emptyFolders, putObject, putOnce } from '../cloud/objects.ts';
 import { mustReadPages, planStore } from '../cloud/stored-plan.ts';
 import { asActivity } from '../frame/failures.ts';
 import type { ActivitySettings } from '../settings.ts';

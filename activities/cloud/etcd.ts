@@ -1,10 +1,11 @@
-import { Etcd3 } from 'etcd3';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { InterceptingCall, status, type Interceptor } from '@grpc/grpc-js';
+import { Etcd3, type ITxnRequest } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import type { EtcdCluster } from '../../domain/etcd/clusters.ts';
-import { askingFirst } from './etcd-asking.ts';
+import { mayChange } from './leave.ts';
 
 /** How the zone worker reaches an etcd of the zone: with its machine's own certificate. */
 export interface EtcdAccess {
@@ -180,3 +181,33 @@ function accepts(endpoint: string): Promise<boolean> {
     socket.once('error', answer(false));
   });
 }
+
+/** Calls that change nothing. */
+const LOOKS = new Set([
+  ...['KV.range', 'Cluster.memberList', 'Watch.watch'],
+  ...['status', 'hash', 'hashKV', 'snapshot'].map((method) => `Maintenance.${method}`),
+]);
+
+/** A transaction is how several keys are read at one revision. */
+const onlyReads = ({ success = [], failure = [] }: ITxnRequest): boolean =>
+  [...success, ...failure].every((operation) => Object.keys(operation).join() === 'request_range');
+
+/** Lets a call ask before it says what it wants. */
+const askFirst =
+  (method: string): Interceptor =>
+  (options, nextCall) => {
+    const call = nextCall(options);
+    return new InterceptingCall(call, {
+      sendMessage: (message: ITxnRequest, next) => {
+        if (method === 'txn' && onlyReads(message)) return next(message);
+        mayChange(`etcd's ${method}`).then(
+          () => next(message),
+          (error: Error) => call.cancelWithStatus(status.PERMISSION_DENIED, error.message),
+        );
+      },
+    });
+  };
+
+/** Options of a call of etcd's client: one that changes something asks right before it is sent. */
+const askingFirst = (service: string, method: string) =>
+  LOOKS.has(`${service}.${method}`) ? {} : { interceptors: [askFirst(method)] };

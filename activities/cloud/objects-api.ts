@@ -5,9 +5,8 @@ import { NotYet } from '../../domain/errors.ts';
 import { exactJson } from '../../domain/exact-json.ts';
 import { reasonOf } from '../../domain/reasons/failure.ts';
 import { refOf, type KubernetesObject, type ObjectRef } from '../../domain/zone/initial-resources.ts';
-import { connectionsTo } from './connections.ts';
-import type { KubernetesAccess } from './kubernetes.ts';
 import { kubernetesStatus, orNoObject } from './kubernetes-errors.ts';
+import { connectionsTo, type KubernetesAccess } from './kubernetes.ts';
 import { mayChange } from './leave.ts';
 
 /** Whose fields they are, as Kubernetes keeps account of it. */

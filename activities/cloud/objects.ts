@@ -1,16 +1,21 @@
+import { isDeepStrictEqual } from 'node:util';
 import {
   DeleteObjectCommand,
+  DeleteObjectsCommand,
   GetObjectCommand,
   ListObjectVersionsCommand,
   PutObjectCommand,
-  type S3Client,
   S3ServiceException,
+  type S3Client,
 } from '@aws-sdk/client-s3';
-import { ZonewrightError } from '../../domain/errors.ts';
-import { attemptOf, ownsByTags, TAG_PREFIX, type Owner } from '../../domain/resources/resource.ts';
-import { orAbsent, unlessGone } from './cloud-errors.ts';
+import { Context } from '@temporalio/activity';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
+import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { allPages } from '../../domain/pages.ts';
+import { attemptOf, ownsByTags, TAG_PREFIX, type Owner } from '../../domain/resources/resource.ts';
 import { refuseNewerObject, type ObjectMetadata } from '../../domain/stored.ts';
+import { isAlreadyThere, orAbsent, unlessGone } from './cloud-errors.ts';
 import { underLeave } from './leave.ts';
 
 export interface ObjectName {
@@ -188,5 +193,94 @@ export function jsonOf(text: string, { bucket, key }: ObjectName): unknown {
     return JSON.parse(text);
   } catch (cause) {
     throw new ZonewrightError('GateFailed', `Cannot read "${bucket}/${key}": expected JSON`, { cause });
+  }
+}
+
+/**
+ * Writes a document where there is none yet. A repeat whose first attempt was written is no conflict.
+ *
+ * @throws {ZonewrightError} `Conflict` when there is another
+ */
+export async function putOnce(
+  s3: S3Client,
+  name: ObjectName,
+  content: unknown,
+  metadata?: ObjectMetadata,
+): Promise<void> {
+  const signal = Context.current().cancellationSignal;
+  const text = JSON.stringify(content);
+  try {
+    await putObject(s3, name, text, { ifNew: true }, { signal, metadata });
+  } catch (error) {
+    if (!isAlreadyThere(error)) throw error;
+    const there = await readObject(s3, name, signal);
+    if (there && isDeepStrictEqual(jsonOf(there.text, name), JSON.parse(text))) return;
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot write "${name.bucket}/${name.key}": there is another document`,
+      { cause: error },
+    );
+  }
+}
+
+/**
+ * Writes over what was seen and nothing else.
+ *
+ * @param etag of what was seen; absent where there was nothing
+ * @throws {NotYet} where something else was written meanwhile: by an earlier attempt, or another operation
+ */
+export async function writeSeen(
+  s3: S3Client,
+  name: ObjectName,
+  document: object,
+  etag: string | undefined,
+): Promise<void> {
+  const { cancellationSignal: signal } = Context.current();
+  try {
+    await putObject(s3, name, JSON.stringify(document), overSeen(etag), { signal });
+  } catch (error) {
+    if (isAlreadyThere(error)) throw new NotYet(`writing "${name.key}" again: it changed meanwhile`, 500);
+    throw error;
+  }
+}
+
+/** As many as S3 takes in one request. */
+const AT_ONCE = 1_000;
+
+/** Deletes every version of all objects below some prefixes. @returns how many there were */
+export async function emptyFolders(
+  s3: S3Client,
+  bucket: string,
+  prefixes: readonly string[],
+  signal: AbortSignal,
+): Promise<number> {
+  const found = await pMap(prefixes, (prefix) => versionsBelow(s3, bucket, prefix, signal), SOME_AT_ONCE);
+  await deleteVersions(s3, bucket, found.flat(), signal);
+  return found.flat().length;
+}
+
+/** Deletes versions for good, in their order as far as requests go; what is gone already is none the less. */
+export async function deleteVersions(
+  s3: S3Client,
+  Bucket: string,
+  versions: readonly { readonly key: string; readonly versionId: string }[],
+  signal: AbortSignal,
+): Promise<void> {
+  for (let from = 0; from < versions.length; from += AT_ONCE) {
+    const Objects = versions
+      .slice(from, from + AT_ONCE)
+      .map(({ key: Key, versionId }) => ({ Key, ...(versionId === 'null' ? {} : { VersionId: versionId }) }));
+    const command = new DeleteObjectsCommand({ Bucket, Delete: { Objects, Quiet: true } });
+    const { Errors: [refused] = [], $metadata } = await s3.send(command, { abortSignal: signal });
+    if (refused === undefined) continue;
+    // The request itself succeeds whatever becomes of its parts.
+    const { Code: name = 'InternalError', Key = '', Message = '' } = refused;
+    const status = name === 'InternalError' ? 500 : 403;
+    throw new S3ServiceException({
+      name,
+      message: `"${Key}": ${Message}`,
+      $fault: 'client',
+      $metadata: { ...$metadata, httpStatusCode: status },
+    });
   }
 }

@@ -1,10 +1,11 @@
-import type { V1Pod, V1PodDisruptionBudget } from '@kubernetes/client-node';
+import type { CoreV1Api, CoreV1Event, V1Pod, V1PodDisruptionBudget } from '@kubernetes/client-node';
 import { SERVICE_LABEL, WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
 import { allPages } from '../../domain/pages.ts';
+import { whyNotUp, type PodSeen } from '../../domain/reasons/pod.ts';
 import type { BudgetView, LabelSelector } from '../../domain/zone/budgets.ts';
 import type { PodView } from '../../domain/zone/pods.ts';
-import type { connectKubernetes } from './kubernetes.ts';
 import { orNoObject } from './kubernetes-errors.ts';
+import type { connectKubernetes } from './kubernetes.ts';
 
 export type Cluster = ReturnType<typeof connectKubernetes>;
 
@@ -98,3 +99,22 @@ export const annotatePod = async (
 /** Announces an instance no more, on behalf of an operation; or again. */
 export const withdrawPod = (cluster: Cluster, pod: PodName, operation: string | null): Promise<void> =>
   annotatePod(cluster, pod, { [WITHDRAWN_ANNOTATION]: operation, [UNROUTED]: null });
+
+/** Why a pod does not run, with what the cluster noted about it: only there is what a registry answered. */
+export async function whyPodIsDown(
+  core: CoreV1Api,
+  { namespace, uid, status }: { readonly namespace: string; readonly uid: string; readonly status: PodSeen },
+): Promise<string> {
+  const { items } = await core.listNamespacedEvent({
+    namespace,
+    fieldSelector: `involvedObject.uid=${uid}`,
+  });
+  return whyNotUp(
+    status,
+    items.toSorted((a, b) => timeOf(a) - timeOf(b)),
+  );
+}
+
+/** When it was seen last: what repeats itself is one event. */
+const timeOf = ({ series, lastTimestamp, eventTime, metadata }: CoreV1Event): number =>
+  Number(series?.lastObservedTime ?? lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? 0);

@@ -7,7 +7,7 @@ import {
   type ResourceRecordSet,
   type Route53Client,
 } from '@aws-sdk/client-route-53';
-import { plainName } from '../../domain/dns-names.ts';
+import { plainName } from '../../domain/dns.ts';
 import { allPages } from '../../domain/pages.ts';
 import type { DnsRecord } from '../../domain/resources/dns-records.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';

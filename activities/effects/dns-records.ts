@@ -1,8 +1,20 @@
-import { paginateListHostedZones, type Change, type ResourceRecordSet } from '@aws-sdk/client-route-53';
-import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
-import type { Clients } from '../cloud/clients.ts';
+import {
+  ChangeTagsForResourceCommand,
+  CreateHealthCheckCommand,
+  DeleteHealthCheckCommand,
+  ListTagsForResourceCommand,
+  paginateListHealthChecks,
+  paginateListHostedZones,
+  type Change,
+  type HealthCheck,
+  type ResourceRecordSet,
+} from '@aws-sdk/client-route-53';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../domain/batches.ts';
 import { everything } from '../../domain/pages.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import type { Clients } from '../cloud/clients.ts';
+import { orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
 import {
   changeIsPending,
   changeRecords,
@@ -11,9 +23,9 @@ import {
   recordSetsOf,
   valuesOf,
 } from '../cloud/record-sets.ts';
-import { differences, given, lacking } from '../cloud/tags.ts';
-import type { Effect } from '../frame/effect-types.ts';
+import { differences, given, inScope, lacking, leftoverOf, tagList, tagsOf } from '../cloud/tags.ts';
 import { surveyed } from '../frame/effect-context.ts';
+import type { Effect } from '../frame/effect-types.ts';
 
 type Plan = PlanOf<'dns-records'>;
 type Ref = RefOf<'dns-records'>;
@@ -125,4 +137,144 @@ function planned(plan: Plan, sets: readonly ResourceRecordSet[]) {
     const record = wanted.get(setKey(set));
     return record ? [{ set, wanted: record }] : [];
   });
+}
+
+type PlanInEnvironmentNames = PlanOf<'environment-names'>;
+type RefInEnvironmentNames = RefOf<'environment-names'>;
+
+/**
+ * Names have one place to lead to, so what stands there says whether it is done. Route 53 carries a batch out whole or
+ * not at all, and deletes only what is exactly as it is told: who moved the names meanwhile is not written over.
+ */
+export function environmentNamesEffect({
+  route53,
+}: Pick<Clients, 'route53'>): Effect<PlanInEnvironmentNames, RefInEnvironmentNames> {
+  const standing = async ({ hostedZoneId, records, before }: PlanInEnvironmentNames, signal: AbortSignal) => {
+    const keys = [...records, ...before].map(({ name, type }) => recordKey(name, type));
+    const sets = (await orAbsent(recordSetsOf(route53, hostedZoneId, signal))) ?? [];
+    return textOf(sets.filter(({ Name, Type }) => keys.includes(recordKey(Name, Type))));
+  };
+  const replace = async (
+    plan: PlanInEnvironmentNames,
+    old: PlanInEnvironmentNames['records'],
+    by: PlanInEnvironmentNames['records'],
+    signal: AbortSignal,
+  ): Promise<RefInEnvironmentNames> => {
+    const changes = [...changesOf('DELETE', old), ...changesOf('CREATE', by)];
+    const changeId = await changeRecords(route53, plan.hostedZoneId, changes, signal);
+    return { id: plan.hostedZoneId, ...(changeId === undefined ? {} : { changeId }) };
+  };
+  return {
+    async describe(plan, { signal }) {
+      const there = await standing(plan, signal);
+      if (there === textOf(plan.before.map(recordSetOf))) return [];
+      const isMoved = there === textOf(plan.records.map(recordSetOf));
+      const mismatch = isMoved ? [] : [`somebody else has moved them: ${there || 'nothing'} stands there`];
+      return [{ ref: { id: plan.hostedZoneId }, owned: isMoved, attempt: 0, mismatch }];
+    },
+
+    create: (plan, { signal }) => replace(plan, plan.before, plan.records, signal),
+
+    /** An attempt before this one may have moved them: they are written again, to have a change to wait for. */
+    complete: async (ref, plan, { signal }) =>
+      ref.changeId === undefined ? replace(plan, plan.records, plan.records, signal) : ref,
+
+    async remove(_ref, plan, { signal }) {
+      if (plan === undefined || (await standing(plan, signal)) !== textOf(plan.records.map(recordSetOf)))
+        return;
+      await replace(plan, plan.records, plan.before, signal);
+    },
+
+    leftovers: 'with its parent',
+
+    pending: ({ changeId }, _plan, { signal }) => changeIsPending(route53, changeId, signal),
+  };
+}
+
+const changesOf = (Action: 'DELETE' | 'CREATE', records: PlanInEnvironmentNames['records']): Change[] =>
+  records.map((record) => ({ Action, ResourceRecordSet: recordSetOf(record) }));
+
+/** Record sets in words that are the same for the same records. */
+const textOf = (sets: readonly ResourceRecordSet[]): string =>
+  sets
+    .map((set) =>
+      [
+        recordKey(set.Name, set.Type),
+        set.TTL,
+        ...valuesOf(set),
+        set.SetIdentifier,
+        set.Weight,
+        set.HealthCheckId,
+      ]
+        .filter((part) => part !== undefined)
+        .join(' '),
+    )
+    .toSorted()
+    .join(', ');
+
+type PlanInHealthCheck = PlanOf<'health-check'>;
+
+/** The shortest interval that there is; three looks that fail make an endpoint ill. */
+const LOOKS = { RequestInterval: 10, FailureThreshold: 3 } as const;
+
+/** Ours is the one whose caller reference is the step's token: asked for again with it, Route 53 answers the same. */
+export function healthCheckEffect({
+  route53,
+}: Pick<Clients, 'route53'>): Effect<PlanInHealthCheck, RefOf<'health-check'>> {
+  const all = (signal: AbortSignal) =>
+    everything(
+      paginateListHealthChecks({ client: route53 }, {}, { abortSignal: signal }),
+      (page) => page.HealthChecks,
+    );
+  const ResourceType = 'healthcheck';
+  return {
+    async describe({ domain, port }, { token, signal }) {
+      return (await all(signal))
+        .filter(({ CallerReference }) => CallerReference === token)
+        .map(({ Id, HealthCheckConfig: config }) => ({
+          ...{ ref: { id: given(Id, 'Id') }, owned: true, attempt: 0 },
+          mismatch: differences({
+            domain: [config?.FullyQualifiedDomainName, domain],
+            port: [config?.Port, port],
+          }),
+        }));
+    },
+
+    async create({ domain, port }, { token, signal }) {
+      const HealthCheckConfig = {
+        ...LOOKS,
+        Type: 'TCP',
+        FullyQualifiedDomainName: domain,
+        Port: port,
+      } as const;
+      const command = new CreateHealthCheckCommand({ CallerReference: token, HealthCheckConfig });
+      const { HealthCheck: made } = await route53.send(command, { abortSignal: signal });
+      return { id: given(made?.Id, 'Id') };
+    },
+
+    async complete(ref, _plan, { tags, signal }) {
+      const command = new ChangeTagsForResourceCommand({
+        ResourceType,
+        ResourceId: ref.id,
+        AddTags: tagList(tags),
+      });
+      await route53.send(command, { abortSignal: signal });
+      return ref;
+    },
+
+    remove: ({ id }, _plan, { signal }) =>
+      unlessGone(route53.send(new DeleteHealthCheckCommand({ HealthCheckId: id }), { abortSignal: signal })),
+
+    async leftovers(scope, { signal }) {
+      const tagged = async ({ Id }: HealthCheck) => {
+        const id = given(Id, 'Id');
+        const command = new ListTagsForResourceCommand({ ResourceType, ResourceId: id });
+        const { ResourceTagSet } = await route53.send(command, { abortSignal: signal });
+        return { id, tags: tagsOf(ResourceTagSet?.Tags) };
+      };
+      return (await pMap(await all(signal), tagged, SOME_AT_ONCE))
+        .filter(({ tags }) => inScope(scope, tags))
+        .map(({ id, tags }) => leftoverOf({ id }, tags));
+    },
+  };
 }

@@ -1,18 +1,26 @@
 import { isDeepStrictEqual } from 'node:util';
+import { HeadObjectCommand } from '@aws-sdk/client-s3';
+import { ZonewrightError } from '../../domain/errors.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { readRetention } from '../../domain/etcd/retention-record.ts';
-import { ZonewrightError } from '../../domain/errors.ts';
+import { BUMP_METADATA, machineKeys } from '../../domain/machine-config.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { storeOf } from '../cloud/backup-store.ts';
 import type { Clients } from '../cloud/clients.ts';
+import { orAbsent } from '../cloud/cloud-errors.ts';
+import { COPY_PART_BYTES, copyVersion } from '../cloud/copying.ts';
 import {
-  deleteVersion,
-  ownsObject,
   attemptOfObject,
+  deleteVersion,
+  metadataOf,
+  ownsObject,
   putObject,
   readObject,
+  tagsOfMetadata,
   versionsBelow,
 } from '../cloud/objects.ts';
+import { objectsInScope } from '../cloud/owned-objects.ts';
+import { differences, leftoverOf } from '../cloud/tags.ts';
 import { abortUploads } from '../cloud/upload.ts';
 import type { Effect } from '../frame/effect-types.ts';
 import type { StoreSettings } from './store-document.ts';
@@ -80,3 +88,68 @@ export async function removeBackup(
     await deleteVersion(s3, { bucket, key }, versionId, signal);
   }
 }
+
+type Plan = PlanOf<'snapshot-copy'>;
+
+const keyOf = ({ roleId, instanceId, storePrefix }: Plan): string =>
+  machineKeys(`${roleId}:${instanceId}`, storePrefix).snapshot;
+
+/**
+ * S3 copies by itself. What it copies in one call it hashes, and that must be what was proven; of a larger one it has no hash of
+ * the whole, and the machine, which looks at that before it restores anything, is the first to know.
+ */
+export const snapshotCopyEffect = (
+  { s3 }: Pick<Clients, 's3'>,
+  { bucket: store }: StoreSettings,
+  partBytes = COPY_PART_BYTES,
+): Effect<Plan, RefOf<'snapshot-copy'>> => ({
+  async describe(plan, { owner, signal }) {
+    const Key = keyOf(plan);
+    const command = new HeadObjectCommand({ Bucket: plan.bucket, Key, ChecksumMode: 'ENABLED' });
+    const head = await orAbsent(s3.send(command, { abortSignal: signal }));
+    if (head === undefined) return [];
+    const tags = tagsOfMetadata(head.Metadata);
+    return [
+      {
+        ref: { id: Key, versionId: head.VersionId ?? 'null' },
+        owned: ownsObject(owner, { tags }),
+        attempt: attemptOfObject({ tags }),
+        mismatch: differences({
+          ...(plan.bytes > partBytes ? {} : { 'SHA-256': [hex(head.ChecksumSHA256), plan.sha256] }),
+          bytes: [String(head.ContentLength), String(plan.bytes)],
+          bump: [head.Metadata?.[BUMP_METADATA], String(plan.bumpRevision)],
+        }),
+      },
+    ];
+  },
+
+  async create(plan, { tags, signal }) {
+    const { bucket, from, sha256, bytes, bumpRevision } = plan;
+    const to = { bucket, key: keyOf(plan) };
+    if (bytes > partBytes) await abortUploads(s3, bucket, to.key, signal);
+    const metadata = { ...metadataOf(tags), [BUMP_METADATA]: String(bumpRevision) };
+    const source = { ...from, bucket, bytes };
+    const { versionId, ...copy } = await copyVersion(s3, source, to, { metadata, signal, partBytes });
+    const copied = hex(copy.sha256);
+    if (copy.sha256 === undefined || copied === sha256) return { id: to.key, versionId };
+    await deleteVersion(s3, to, versionId, signal);
+    throw new ZonewrightError(
+      'GateFailed',
+      `Version ${from.versionId} of "${from.key}" has SHA-256 ${copied || 'unknown'}, expected ${sha256}`,
+    );
+  },
+
+  async remove({ id, versionId }, plan, { signal }) {
+    const bucket = plan?.bucket ?? store;
+    await abortUploads(s3, bucket, id, signal);
+    await deleteVersion(s3, { bucket, key: id }, versionId, signal);
+  },
+
+  async leftovers(scope, { signal }) {
+    const isCopy = (key: string) => key.endsWith('/restore.db');
+    const mine = await objectsInScope(s3, store, 'machines/', isCopy, scope, signal);
+    return mine.map(({ key, versionId, tags }) => leftoverOf({ id: key, versionId }, tags));
+  },
+});
+
+const hex = (base64 = ''): string => Buffer.from(base64, 'base64').toString('hex');

@@ -1,10 +1,9 @@
 import { ZonewrightError } from '../../domain/errors.ts';
+import { hostKeys } from '../../domain/hosts.ts';
 import { moment } from '../../domain/moment.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { hostKeys } from '../../domain/hosts.ts';
 import type { Clients } from '../cloud/clients.ts';
-import { emptyFolders } from '../cloud/object-removal.ts';
-import { attemptOfObject, ownsObject, putObject, readObject } from '../cloud/objects.ts';
+import { attemptOfObject, emptyFolders, ownsObject, putObject, readObject } from '../cloud/objects.ts';
 import { objectsInScope } from '../cloud/owned-objects.ts';
 import { leftoverOf } from '../cloud/tags.ts';
 import { temporalNow } from '../frame/clock.ts';

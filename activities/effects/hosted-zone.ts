@@ -1,25 +1,28 @@
 import {
   ChangeTagsForResourceCommand,
   CreateHostedZoneCommand,
+  CreateReusableDelegationSetCommand,
   DeleteHostedZoneCommand,
   GetHostedZoneCommand,
   ListHostedZonesByNameCommand,
+  ListReusableDelegationSetsCommand,
   paginateListHostedZones,
+  type DelegationSet,
   type HostedZone,
   type ListHostedZonesByNameCommandInput,
   type Route53Client,
   type VPCRegion,
 } from '@aws-sdk/client-route-53';
+import { batchesOf } from '../../domain/batches.ts';
+import { allPages, everything } from '../../domain/pages.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import { orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
+import type { Changes } from '../../domain/zone/tags.ts';
 import type { Clients } from '../cloud/clients.ts';
-import { allPages, everything } from '../../domain/pages.ts';
+import { orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
 import { deleteAllRecords } from '../cloud/record-sets.ts';
 import { differences, given, inScope, leftoverOf } from '../cloud/tags.ts';
 import type { Effect } from '../frame/effect-types.ts';
-import { batchesOf } from '../../domain/batches.ts';
-import type { Changes } from '../../domain/zone/tags.ts';
 
 type Ref = RefOf<'hosted-zone'>;
 
@@ -136,3 +139,39 @@ export async function tagHostedZone(
     await route53.send(command, { abortSignal });
   }
 }
+
+/** The one of the account, whoever made it. */
+export const delegationSetEffect = ({
+  route53,
+}: Pick<Clients, 'route53'>): Effect<PlanOf<'delegation-set'>, RefOf<'delegation-set'>> => ({
+  shared: true,
+
+  async describe(plan, { signal }) {
+    const sets = await allPages(async (Marker) => {
+      const command = new ListReusableDelegationSetsCommand(Marker ? { Marker } : {});
+      const page = await route53.send(command, { abortSignal: signal });
+      return { items: page.DelegationSets ?? [], next: page.IsTruncated ? page.NextMarker : undefined };
+    });
+    return sets
+      .filter(({ CallerReference }) => CallerReference === plan.callerReference)
+      .map((set) => ({ ref: refOf(set), owned: true, attempt: 0, mismatch: [] }));
+  },
+
+  async create(plan, { signal }) {
+    const command = new CreateReusableDelegationSetCommand({ CallerReference: plan.callerReference });
+    const { DelegationSet } = await route53.send(command, { abortSignal: signal });
+    return refOf(given(DelegationSet, 'DelegationSet'));
+  },
+
+  /** Nothing: parents delegate to its name servers, and a new set would have others. */
+  async remove() {},
+
+  /** Shared by all zones of the account, so it is nobody's leftover. */
+  leftovers: () => Promise.resolve([]),
+});
+
+/** Without the prefix `/delegationset/`, which requests take or leave. */
+const refOf = (set: DelegationSet): RefOf<'delegation-set'> => ({
+  id: given(set.Id, 'Id').split('/').at(-1) ?? '',
+  nameServers: (set.NameServers ?? []).map((name) => name.replace(/\.$/, '')).toSorted(),
+});

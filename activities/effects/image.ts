@@ -1,7 +1,11 @@
 import {
   CreateImageCommand,
+  CreateTagsCommand,
   DeleteSnapshotCommand,
+  DeleteTagsCommand,
   DeregisterImageCommand,
+  DescribeImagesCommand,
+  ModifyImageAttributeCommand,
   paginateDescribeImages,
   paginateDescribeSnapshots,
   type DescribeImagesCommandInput,
@@ -11,12 +15,15 @@ import {
   type Snapshot,
 } from '@aws-sdk/client-ec2';
 import { ZonewrightError } from '../../domain/errors.ts';
+import { everything } from '../../domain/pages.ts';
+import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
-import { everything } from '../../domain/pages.ts';
-import { orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
+import { orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
+import type { Found } from '../cloud/found.ts';
 import {
+  differences,
   foundByTags,
   given,
   leftoverOf,
@@ -25,7 +32,6 @@ import {
   tagAtCreation,
   tagsOf,
 } from '../cloud/tags.ts';
-import type { Found } from '../cloud/found.ts';
 import type { Effect, EffectContext } from '../frame/effect-types.ts';
 
 type Plan = PlanOf<'image'>;
@@ -143,4 +149,40 @@ const refOf = (image: Image): Ref => ({
   id: given(image.ImageId, 'ImageId'),
   snapshotIds: (image.BlockDeviceMappings ?? []).flatMap(({ Ebs }) => Ebs?.SnapshotId ?? []),
   imageName: image.Name ?? '',
+});
+
+/** An image has one tag of a key, so the image is the natural name. */
+export const imageVerificationEffect = ({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanOf<'image-verification'>, RefOf<'image-verification'>> => ({
+  async describe(plan, { signal }) {
+    const command = new DescribeImagesCommand({ ImageIds: [plan.imageId] });
+    const image = (await orAbsent(ec2.send(command, { abortSignal: signal })))?.Images?.[0];
+    const digest = tagsOf(image?.Tags)[VERIFIED_TAG];
+    if (digest === undefined) return [];
+    const mismatch = differences({ digest: [digest, plan.digest] });
+    return [{ ref: { id: plan.imageId }, owned: mismatch.length === 0, attempt: 0, mismatch }];
+  },
+
+  /** CreateImage cannot ask for IMDSv2, and EC2 takes no attribute of an image that is still pending. */
+  async create(plan, { signal }) {
+    if (plan.imdsV2Only) {
+      const ImdsSupport = { Value: 'v2.0' };
+      const command = new ModifyImageAttributeCommand({ ImageId: plan.imageId, ImdsSupport });
+      await ec2.send(command, { abortSignal: signal });
+    }
+    const Tags = [{ Key: VERIFIED_TAG, Value: plan.digest }];
+    const command = new CreateTagsCommand({ Resources: [plan.imageId], Tags });
+    await ec2.send(command, { abortSignal: signal });
+    return { id: plan.imageId };
+  },
+
+  /** With its value, so that a digest that somebody wrote since then stays. */
+  async remove(ref, plan, { signal }) {
+    const Tags = [{ Key: VERIFIED_TAG, ...(plan ? { Value: plan.digest } : {}) }];
+    const command = new DeleteTagsCommand({ Resources: [ref.id], Tags });
+    await unlessGone(ec2.send(command, { abortSignal: signal }));
+  },
+
+  leftovers: 'with its parent',
 });

@@ -1,21 +1,30 @@
 import {
-  paginateDescribeInstances,
+  CreateVolumeCommand,
+  DeleteVolumeCommand,
+  DescribeInstancesCommand,
   ModifyInstanceAttributeCommand,
+  paginateDescribeInstances,
+  paginateDescribeVolumes,
   RunInstancesCommand,
+  StartInstancesCommand,
+  StopInstancesCommand,
   TerminateInstancesCommand,
   type DescribeInstancesCommandInput,
+  type DescribeVolumesCommandInput,
+  type EC2Client,
   type Filter,
   type Instance,
+  type Volume,
 } from '@aws-sdk/client-ec2';
-import { ZonewrightError } from '../../domain/errors.ts';
+import { NotYet, ZonewrightError } from '../../domain/errors.ts';
+import { everything } from '../../domain/pages.ts';
 import { withRemedy } from '../../domain/reasons/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { everything } from '../../domain/pages.ts';
-import { isTooEarly, orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
 import type { Clients } from '../cloud/clients.ts';
-import { attachVolume, volumesOf } from '../cloud/volumes.ts';
+import { cloudErrorCode, isTooEarly, orAbsent, unlessGone } from '../cloud/cloud-errors.ts';
 import { textOf } from '../cloud/stored-plan.ts';
 import { given, tagAtCreation } from '../cloud/tags.ts';
+import { attachVolume, qualitiesOf, volumesOf } from '../cloud/volumes.ts';
 import { byTags } from '../frame/by-tags.ts';
 import { withinAttempt } from '../frame/eager.ts';
 import type { Effect, EffectContext } from '../frame/effect-types.ts';
@@ -159,3 +168,102 @@ const refOf = (instance: Instance): RefOf<'instance'> => ({
   networkInterfaceId: instance.NetworkInterfaces?.[0]?.NetworkInterfaceId ?? '',
   availabilityZone: instance.Placement?.AvailabilityZone ?? '',
 });
+
+const HALTED = new Set(['stopping', 'stopped']);
+const GONE = new Set(['shutting-down', 'terminated']);
+
+/** The plan names the very instance; who let it halt is not written to it. Undone by starting it again. */
+export const instanceHaltEffect = ({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanOf<'instance-halt'>, RefOf<'instance-halt'>> => ({
+  async describe({ instanceId }, { signal }) {
+    const state = await stateOf(ec2, instanceId, signal);
+    return HALTED.has(state) ? [{ ref: { id: instanceId }, owned: true, attempt: 0, mismatch: [] }] : [];
+  },
+
+  async create({ instanceId }, { signal }) {
+    const state = await stateOf(ec2, instanceId, signal);
+    if (GONE.has(state))
+      throw new ZonewrightError('MachineFailed', `Cannot halt instance "${instanceId}": it is ${state}`);
+    await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId] }), { abortSignal: signal });
+    return { id: instanceId };
+  },
+
+  /** One that is still stopping cannot be started yet; one that is gone has nothing to take back. */
+  async remove({ id }, _plan, { signal }) {
+    if (!HALTED.has(await stateOf(ec2, id, signal))) return;
+    try {
+      await unlessGone(ec2.send(new StartInstancesCommand({ InstanceIds: [id] }), { abortSignal: signal }));
+    } catch (error) {
+      if (cloudErrorCode(error) !== 'IncorrectInstanceState') throw error;
+      throw new NotYet(`waiting until instance "${id}" can be started`, 2_000);
+    }
+  },
+
+  leftovers: 'with its parent',
+
+  async pending({ id }, _plan, { signal }) {
+    const state = await stateOf(ec2, id, signal);
+    return state === 'stopped' || GONE.has(state) ? undefined : `instance "${id}" is ${state}`;
+  },
+});
+
+async function stateOf(ec2: EC2Client, instanceId: string, signal: AbortSignal): Promise<string> {
+  const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
+  const answer = await orAbsent(ec2.send(command, { abortSignal: signal }));
+  return answer?.Reservations?.[0]?.Instances?.[0]?.State?.Name ?? 'terminated';
+}
+
+type PlanInDataVolume = PlanOf<'data-volume'>;
+
+export function dataVolumeEffect({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanInDataVolume, RefOf<'data-volume'>> {
+  const list = async (request: DescribeVolumesCommandInput, signal: AbortSignal) => {
+    const pages = paginateDescribeVolumes({ client: ec2 }, request, { abortSignal: signal });
+    return (await orAbsent(everything(pages, (page) => page.Volumes))) ?? [];
+  };
+  return {
+    ...byTags({
+      // What a launch makes bears the tags of its instance, and goes with it.
+      list: async (Filters, signal) =>
+        (await list({ Filters }, signal)).filter(
+          ({ Attachments = [] }) => !Attachments.some((one) => one.DeleteOnTermination === true),
+        ),
+      refOf: ({ VolumeId }) => ({ id: given(VolumeId, 'VolumeId') }),
+      compare: ({ Size, AvailabilityZone, Encrypted }, { volume, ...plan }: PlanInDataVolume) => ({
+        size: [Size, volume.sizeGib ?? Size],
+        'availability zone': [AvailabilityZone, plan.availabilityZone],
+        encryption: [Encrypted, plan.encrypted],
+      }),
+      isLeaving: ({ State }) => State === 'deleting',
+    }),
+
+    async create({ availabilityZone, encrypted, volume }, { tags, token, signal }) {
+      const command = new CreateVolumeCommand({
+        ...{ AvailabilityZone: availabilityZone, ClientToken: token },
+        ...{ Size: volume.sizeGib, ...qualitiesOf(encrypted, volume) },
+        TagSpecifications: tagAtCreation(tags, 'volume'),
+      });
+      return { id: given((await ec2.send(command, { abortSignal: signal })).VolumeId, 'VolumeId') };
+    },
+
+    /** Refused while it is attached: the machine goes first. */
+    async remove({ id }, _plan, { signal }) {
+      await unlessGone(ec2.send(new DeleteVolumeCommand({ VolumeId: id }), { abortSignal: signal }));
+    },
+
+    async pending({ id }, _plan, { signal }) {
+      const [volume] = await list({ VolumeIds: [id] }, signal);
+      if (volume?.State === 'available' || volume?.State === 'in-use') return undefined;
+      if (volume?.State === 'error') throw unusable(id, volume);
+      return `volume "${id}" is ${volume?.State ?? 'not seen yet'}`;
+    },
+  };
+}
+
+/** https://docs.aws.amazon.com/ebs/latest/userguide/ebs-describing-volumes.html: its key may be disabled or refused. */
+const unusable = (id: string, { KmsKeyId: key = 'none' }: Volume): ZonewrightError =>
+  new ZonewrightError('Broken', `Cannot use volume "${id}": EC2 could not make it with key "${key}"`, {
+    details: { id, key },
+  });

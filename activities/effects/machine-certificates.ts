@@ -1,10 +1,16 @@
 import { machineCertificatesSchema, type MachineCertificates } from '../../domain/machine-config.ts';
-import { FORMAT_METADATA, readStored } from '../../domain/stored.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import { FORMAT_METADATA, readStored } from '../../domain/stored.ts';
 import type { Clients } from '../cloud/clients.ts';
 import { mayChange } from '../cloud/leave.ts';
-import { attemptOfObject, ownsObject, putObject, readObject, versionsBelow } from '../cloud/objects.ts';
-import { deleteVersions } from '../cloud/object-removal.ts';
+import {
+  attemptOfObject,
+  deleteVersions,
+  ownsObject,
+  putObject,
+  readObject,
+  versionsBelow,
+} from '../cloud/objects.ts';
 import { objectsInScope } from '../cloud/owned-objects.ts';
 import { differences, leftoverOf } from '../cloud/tags.ts';
 import type { Effect, EffectSettings } from '../frame/effect-types.ts';

@@ -1,9 +1,8 @@
 import { Context } from '@temporalio/activity';
 import type { Projection } from '../../domain/etcd/quorum.ts';
 import type { MemberOf } from '../../domain/resources/etcd-member.ts';
+import { requireProjection, requireRemovable, requireSpared } from '../cloud/etcd-members.ts';
 import { lendEtcd, type EtcdOf } from '../cloud/etcd.ts';
-import { requireProjection, requireSpared } from '../cloud/etcd-members.ts';
-import { requireRemovable } from '../cloud/etcd-removal.ts';
 import { asActivity } from '../frame/failures.ts';
 
 const signalOf = () => Context.current().cancellationSignal;

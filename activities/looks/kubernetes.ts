@@ -1,10 +1,11 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { V1Lease } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { connectKubernetes, getPath, type KubernetesAccess } from '../cloud/kubernetes.ts';
 import { orNoObject } from '../cloud/kubernetes-errors.ts';
-import { asActivity } from '../frame/failures.ts';
+import { connectKubernetes, getPath, type KubernetesAccess } from '../cloud/kubernetes.ts';
 import { instanceOf, unreadiness } from '../cloud/nodes.ts';
-import { leaderOf } from './leader-lease.ts';
+import { asActivity } from '../frame/failures.ts';
 
 const DELAY_MS = 1_000;
 
@@ -79,3 +80,25 @@ export const kubernetesLooks = (access: KubernetesAccess) => ({
     return { node: node.metadata?.name ?? '', uid: node.metadata?.uid ?? '' };
   }),
 });
+
+/** Leaders renew theirs every 2 s and lose it after 15 s. */
+const FRESH_MS = 30_000;
+/** A leader renews its lease every two seconds. */
+const RENEWED_MS = 2_500;
+
+const renewedAt = (lease: V1Lease | undefined): number => new Date(lease?.spec?.renewTime ?? 0).getTime();
+/** A leader that steps down writes the time and no name. */
+const holderOf = (lease: V1Lease | undefined): string | undefined => lease?.spec?.holderIdentity || undefined;
+
+/**
+ * Who holds a lease and is alive; `undefined` where nobody is. Its time is that of another machine: where it is far from ours, a
+ * renewal is waited for, which may be a successor's.
+ */
+export async function leaderOf(read: () => Promise<V1Lease | undefined>): Promise<string | undefined> {
+  const lease = await read();
+  if (renewedAt(lease) === 0) return undefined;
+  if (Math.abs(Date.now() - renewedAt(lease)) < FRESH_MS) return holderOf(lease);
+  await sleep(RENEWED_MS);
+  const later = await read();
+  return renewedAt(later) > renewedAt(lease) ? holderOf(later) : undefined;
+}

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { NotYet } from '../../domain/errors.ts';
 import { instancesText, numbersOf } from '../../domain/services/instances.ts';
-import { whyPodIsDown } from '../cloud/pod-reasons.ts';
+import { whyPodIsDown } from '../cloud/pods.ts';
 import { asActivity } from '../frame/failures.ts';
 import { beat, lastBeat } from '../frame/heartbeat.ts';
 import type { ServicesAccess } from '../services/access.ts';
@@ -10,7 +10,7 @@ import { draining } from '../services/draining.ts';
 import { lookAtService, type FoundService } from '../services/found.ts';
 import { behind, isAt, type Routing } from '../services/routing.ts';
 import { routingOf } from '../services/witnessed-routing.ts';
-import { keepLooking } from '../services/keep-looking.ts';
+import { keepLooking } from '../services/changes.ts';
 import { connectCluster, listPods } from '../services/sets.ts';
 
 const DELAY_MS = 1_000;

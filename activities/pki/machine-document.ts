@@ -1,15 +1,16 @@
 /** What is put back for a machine that asked: its certificates, and what belongs to them. */
-import { machineKeys, type MachineCertificates } from '../../domain/machine-config.ts';
-import { SERVICE_ACCOUNT_KEY, SSH_HOST, type AuthorityId } from '../../domain/pki/authorities.ts';
-import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
+import type { S3Client } from '@aws-sdk/client-s3';
 import { DAY } from '../../domain/durations.ts';
+import { NotYet } from '../../domain/errors.ts';
+import { machineKeys, type MachineCertificates } from '../../domain/machine-config.ts';
+import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
 import { parse } from '../../domain/parse.ts';
+import { SERVICE_ACCOUNT_KEY, SSH_HOST, type AuthorityId } from '../../domain/pki/authorities.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { openAuthority } from './authority-store.ts';
 import type { Clients } from '../cloud/clients.ts';
-import { readRequests, type MachineRequest } from '../cloud/machine-requests.ts';
-import type { StoredObject } from '../cloud/objects.ts';
+import { readObject, versionsBelow, type StoredObject } from '../cloud/objects.ts';
+import { openAuthority } from './authority-store.ts';
 import { serialFor } from './authority.ts';
 import { beginningOf, type KeyPair } from './certificate.ts';
 import { sealForMachine } from './seal-for-machine.ts';
@@ -148,3 +149,46 @@ const signOne = (plan: Plan, profile: CertificateProfile, csr: StoredObject, aut
     notBefore: beginningOf(csr.modifiedAt),
     serial: serialFor(plan.instanceId, profile.id, csr.text, csr.modifiedAt.toISOString()),
   });
+
+/** What a machine that joins has put into its prefix to be signed. */
+export interface MachineRequest {
+  readonly profile: CertificateProfile;
+  readonly csr: StoredObject;
+}
+
+interface Machine {
+  readonly bucket: string;
+  readonly instanceId: string;
+  readonly keys: ReturnType<typeof machineKeys>;
+}
+
+/**
+ * @param more what the machine may ask for and need not
+ * @throws {NotYet} naming the requests that the machine has not put yet
+ */
+async function readRequests(
+  s3: S3Client,
+  { bucket, instanceId, keys }: Machine,
+  profiles: readonly CertificateProfile[],
+  { pollMs, signal }: { readonly pollMs: number; readonly signal: AbortSignal },
+  more: readonly CertificateProfile[] = [],
+): Promise<MachineRequest[]> {
+  // One call says what is there; a machine that boots is asked for many times.
+  const versions = await versionsBelow(s3, bucket, `${keys.prefix}csr/`, signal);
+  const there = new Set(versions.map(({ key }) => key));
+  const missing = profiles.filter(({ id }) => !there.has(keys.request(id))).map(({ id }) => id);
+  const notYet = (ids: readonly string[]) =>
+    new NotYet(`waiting for the signing requests ${ids.join(', ')} of instance "${instanceId}"`, pollMs, {
+      missing: ids,
+    });
+  if (missing.length > 0) throw notYet(missing);
+  const read = await Promise.all(
+    [...profiles, ...more].map(async (profile) => {
+      const key = keys.request(profile.id);
+      const csr = there.has(key) ? await readObject(s3, { bucket, key }, signal, 16_384) : undefined;
+      if (csr === undefined && !more.includes(profile)) throw notYet([profile.id]);
+      return csr ? [{ profile, csr }] : [];
+    }),
+  );
+  return read.flat();
+}

@@ -3,7 +3,7 @@ import { numbersOf } from '../../domain/services/instances.ts';
 import { NAMESPACE } from '../../domain/services/objects.ts';
 import type { Generation } from '../../domain/services/record.ts';
 import type { HealthCheck } from '../../domain/services/shape.ts';
-import { whyPodIsDown } from '../cloud/pod-reasons.ts';
+import { whyPodIsDown } from '../cloud/pods.ts';
 import { askInstance } from './ask-instance.ts';
 import { listPods, type Cluster, type Pod } from './sets.ts';
 import { whyNotUp } from '../../domain/reasons/pod.ts';

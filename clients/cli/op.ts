@@ -1,11 +1,13 @@
 /** `zonewright op`: look at operations, answer their questions, hold or end them. */
 import type { Command } from 'commander';
-import { parseDuration } from './operation-options.ts';
-import { startsOperation } from './start-verb.ts';
+import { withTemporal, type Session } from '../../connections/session.ts';
+import type { Explained } from '../operations/explain.ts';
+import { verb } from '../terminal/output.ts';
 import { addAbortCommand, addControlCommand, addDecideCommands } from './op-decide.ts';
-import { addExplainCommand } from './op-explain.ts';
 import { addListCommands } from './op-list.ts';
 import { addShowCommand } from './op-show.ts';
+import { parseDuration } from './operation-options.ts';
+import { startsOperation } from './start-verb.ts';
 
 export function addOpCommands(program: Command): void {
   const op = program.command('op').description('operations: look, decide, pause, abort');
@@ -28,3 +30,28 @@ const addCleanUpCommand = (op: Command): Command =>
     async (sources, { remove = false }: { remove?: boolean }) =>
       (await import('../requests/clean-up.ts')).prepareCleanUp(sources, remove),
   );
+
+// `zonewright op explain`: why an operation waits.
+
+function addExplainCommand(op: Command): void {
+  op.command('explain')
+    .argument('<run>', 'an operation, or one run of it')
+    .description('why it waits, until when, what happens then and what you can do')
+    .action(
+      verb(async (output, id: string) => {
+        const { explainText } = await import('../terminal/explanation.ts');
+        const explained = await withTemporal((session) => explain(session, id));
+        output.result({ format: 'explanation/1', ...explained }, explainText(explained));
+      }),
+    );
+}
+
+/** What Temporal has forgotten is explained by its record. */
+async function explain(session: Session, id: string): Promise<Explained> {
+  const { explainOperation } = await import('../operations/explain.ts');
+  const { orRecord } = await import('../operations/history.ts');
+  const { explanationOfRecord } = await import('../operations/records.ts');
+  const found = await orRecord(session, id, explainOperation(session.client, id));
+  if (!('workflowId' in found)) return found;
+  return { explanation: explanationOfRecord(found), from: 'record', unpolled: [] };
+}

@@ -1,4 +1,6 @@
 /** Shows what would be done, has it approved, and then starts and follows it. */
+import type { Client } from '@temporalio/client';
+import { loadContext, type ZonewrightContext } from '../../connections/contexts.ts';
 import { EXIT, type ExitCode } from '../../connections/errors.ts';
 import { actor } from '../operations/actor.ts';
 import type { OperationRequest } from '../requests/request.ts';
@@ -9,7 +11,7 @@ import { deprecatedOutcomesFields, deprecatedScheduleFields } from '../terminal/
 import { duration, type Output } from '../terminal/output.ts';
 import { approve, carryOut, type Wish } from './carry-out.ts';
 import type { StartOptions } from './operation-options.ts';
-import { withSources } from './sources.ts';
+import { toolResolver } from './tools.ts';
 
 /** What a verb asks for: one operation, or several one after the other. */
 export type Asked = OperationRequest | readonly OperationRequest[];
@@ -106,3 +108,26 @@ async function schedule(
   output.result({ format: 'scheduled/1', schedule: id, created, everyMs, ...deprecated }, text);
   return EXIT.done;
 }
+
+/** Gives `body` what the current context leads to, each when it is first asked for, and closes it afterwards. */
+async function withSources<T>(output: Output, body: (sources: Sources) => Promise<T>): Promise<T> {
+  let context: ZonewrightContext | undefined;
+  let client: Promise<Client> | undefined;
+  const sources: Sources = {
+    get context() {
+      return (context ??= loadContext());
+    },
+    temporal: () => (client ??= connect(sources.context)),
+    tool: toolResolver(output),
+    progress: (line) => output.progress(line),
+  };
+  try {
+    return await body(sources);
+  } finally {
+    const connected = await client?.catch(() => undefined);
+    await connected?.connection.close();
+  }
+}
+
+const connect = async (context: ZonewrightContext): Promise<Client> =>
+  (await import('../../connections/temporal.ts')).connectTemporal(context);

@@ -1,18 +1,16 @@
 /** `zonewright zone`: plan, create, look at and destroy zones. */
 import type { Command } from 'commander';
-import { verb } from '../terminal/output.ts';
+import type { UpgradeWish } from '../requests/upgrade-zone.ts';
+import { table, verb, type Output } from '../terminal/output.ts';
+import { addZoneLogs } from './logs.ts';
 import { percent } from './numbers.ts';
+import { parseDurationOrZero } from './operation-options.ts';
 import type { Prepare } from './perform.ts';
 import { plansOperation, startsOperation } from './start-verb.ts';
-import { addZoneLogs } from './logs.ts';
-import { addDelegationCommand } from './zone-delegation.ts';
 import { addAccessCommands } from './zone-access.ts';
-import type { ShowOptions } from './zone-show.ts';
-import { addUpgradeCommand } from './zone-upgrade.ts';
-import { addAdoptCommand } from './zone-adopt.ts';
 import { addHealthCommands } from './zone-health.ts';
+import { listZones, type ShowOptions } from './zone-show.ts';
 import { addWatchCommand } from './zone-watch.ts';
-import { listZones } from './zone-list.ts';
 
 const FILE = 'a zone file, e.g. examples/zone.yaml';
 
@@ -108,4 +106,73 @@ export function addZoneCommands(program: Command): void {
   addWatchCommand(zone);
   addAccessCommands(zone);
   addZoneLogs(zone);
+}
+
+// `zonewright zone adopt`: a zone goes on with another Temporal.
+
+const addAdoptCommand = (zone: Command): Command =>
+  startsOperation(
+    zone
+      .command('adopt')
+      .argument('<zone>', 'e.g. zone03')
+      .option('--remove', 'also remove what bears its tags and is in no manifest')
+      .description('take a zone over that Temporal has forgotten; --plan says what is left of it'),
+    async (sources, name: string, wish: { readonly remove?: true }) =>
+      (await import('../requests/adopt-zone.ts')).prepareAdoptZone(sources, name, wish),
+  );
+
+// `zonewright zone upgrade`: puts a new zone in the place of another.
+
+function addUpgradeCommand(zone: Command): void {
+  startsOperation(
+    zone
+      .command('upgrade')
+      .argument('<zone>', 'the one that is replaced, e.g. zone03')
+      .option('--file <zone-file>', 'the new zone; without it as the old one, under the next free number')
+      .option('--image <ami>', 'image of the new zone, whatever its file says')
+      .option(
+        '--soak <duration>',
+        'how long it has to serve before the old one may go, e.g. 10m',
+        parseDurationOrZero,
+      )
+      .option(
+        '--lose-volumes',
+        'also where the old zone has persistent volumes that nobody has declared recreatable',
+      )
+      .option('--svg', 'a picture of the new zone; changes nothing')
+      .description('put a new zone in the place of another; until that one is destroyed, an abort goes back'),
+    async (sources, name: string, wish: UpgradeWish) =>
+      (await import('../requests/upgrade-zone.ts')).prepareUpgradeZone(sources, name, wish),
+  );
+}
+
+// `zonewright zone delegation`: the records that others may add before there is any zone.
+
+const addDelegationCommand = (zone: Command): void =>
+  void zone
+    .command('delegation')
+    .description(
+      'NS records by which the domain above finds the zones of this account, to be added before they are there',
+    )
+    .action(verb(print));
+
+async function print(output: Output): Promise<void> {
+  const { loadContext } = await import('../../connections/contexts.ts');
+  const { withAws } = await import('../../connections/aws.ts');
+  const { delegations } = await import('../zones/naming.ts');
+  const { zoneFileLines } = await import('../../domain/resources/dns-records.ts');
+  const context = loadContext();
+  const document = await withAws(context, (aws) => delegations(context, aws));
+  const rows = document.zones.map(({ domain, parent, actual, record }) => [
+    ...[domain, parent?.name ?? 'unknown'],
+    actual.join() === record.values.join() ? 'there' : actual.length === 0 ? 'to add' : 'to change',
+  ]);
+  const missing = document.zones.filter(({ actual, record }) => actual.join() !== record.values.join());
+  output.result(
+    { format: 'delegations/1', ...document },
+    [
+      table(['zone', 'in the zone of', 'records'], rows),
+      ...missing.map(({ record }) => zoneFileLines(record).join('\n')),
+    ].join('\n\n'),
+  );
 }

@@ -1,14 +1,14 @@
 /** Whether workers may do what they have to: asked of EC2 by dry runs, and of IAM about all that these cannot tell. */
 import type { Role } from '@aws-sdk/client-iam';
-import { loadIam, withAws, type AwsClients } from '../../connections/aws.ts';
+import { loadEc2, loadIam, withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { workerRole } from '../../domain/account-names.ts';
 import type { InputIssue } from '../../domain/errors.ts';
+import { partitionOf } from '../../domain/partitions.ts';
 import type { WorkerRole } from '../../domain/policy-hosts.ts';
+import { BALANCER_PREFIX } from '../../domain/resources/load-balancer.ts';
 import { workerPolicy, type PolicyPlace, type PolicyStatement } from '../../domain/worker-policies.ts';
 import { callerOf, type Caller } from '../account.ts';
-import { dryRun } from './dry-run.ts';
-import { simulatedResources } from './simulated-resources.ts';
 import { isDenied, type Skip } from './skipping.ts';
 
 export interface Examiner {
@@ -184,4 +184,116 @@ async function simulate(
       // Policies of organizations are simulated without their conditions, and so forbid what they allow.
       EvalDecision !== 'allowed' && organization?.AllowedByOrganizations !== false,
   ).map(({ EvalActionName = '' }) => EvalActionName);
+}
+
+// A request to EC2 that is checked and not done.
+
+const id = (prefix: string): string => `${prefix}-00000000000000000`;
+
+/** What calls ask for, each taking what it knows. Nothing of it is there, so that nothing could happen to it. */
+const INPUT = {
+  ...{ VpcId: id('vpc'), SubnetId: id('subnet'), RouteTableId: id('rtb'), GatewayId: id('igw') },
+  ...{ InternetGatewayId: id('igw'), GroupId: id('sg'), InstanceId: id('i'), ImageId: id('ami') },
+  ...{ AllocationId: id('eipalloc'), Resources: [id('vpc')], Tags: [{ Key: 'Name', Value: 'doctor' }] },
+  ...{ NetworkAclId: id('acl'), VpcEndpointIds: [id('vpce')], ServiceName: 'com.amazonaws.us-east-1.s3' },
+  ...{ CidrBlock: '172.16.0.0/24', DestinationCidrBlock: '0.0.0.0/0' },
+  ...{ Name: 'doctor', GroupName: 'doctor', Description: 'doctor', MinCount: 1, MaxCount: 1 },
+};
+
+/**
+ * Whether whoever asks may do something.
+ *
+ * @param action as EC2 names it: `CreateVpc`
+ * @returns nothing where EC2 cannot tell: it has no dry run of this, or looked at what is named first
+ */
+async function dryRun(ec2: AwsClients['ec2'], action: string): Promise<boolean | undefined> {
+  const commands = loadEc2() as unknown as Readonly<Record<string, DryCommand | undefined>>;
+  const Command = commands[`${action}Command`];
+  if (Command === undefined) return undefined;
+  const association = action === 'DisassociateAddress' ? id('eipassoc') : id('rtbassoc');
+  const command = new Command({ ...INPUT, AssociationId: association, DryRun: true });
+  command.middlewareStack.add(onlyDry, { step: 'build', name: 'onlyDry' });
+  try {
+    await ec2.send(command as never);
+    // Whatever was asked, it was done: no change is sent that says nothing of being dry.
+    return true;
+  } catch (error) {
+    const { name } = error as Error;
+    if (name === 'DryRunOperation') return true;
+    if (name === 'UnauthorizedOperation') return false;
+    if (name === NOT_DRY || '$metadata' in (error as object)) return undefined;
+    throw error;
+  }
+}
+
+interface DryCommand {
+  new (input: object): {
+    readonly middlewareStack: {
+      add(middleware: typeof onlyDry, options: { readonly step: 'build'; readonly name: string }): void;
+    };
+  };
+}
+
+const NOT_DRY = 'NotDry';
+
+/** Lets no request pass that would be done: a few calls know no dry run, and the SDK leaves out what a call does not know. */
+const onlyDry =
+  <Args extends { readonly request: unknown }, Result>(next: (args: Args) => Promise<Result>) =>
+  (args: Args): Promise<Result> => {
+    const { body } = args.request as { readonly body?: unknown };
+    if (String(body).includes('DryRun=true')) return next(args);
+    throw Object.assign(new Error('It would be done'), { name: NOT_DRY });
+  };
+
+// IAM's simulator denies an action on a resource that is not of a type that the action takes, so it needs concrete ARNs.
+
+const NAME = 'doctor';
+const BALANCER = `${BALANCER_PREFIX}${NAME}/0`;
+
+/** The last part of an ARN of the action's type. The first match wins. */
+const EXAMPLES: readonly (readonly [actions: RegExp, resource: string])[] = [
+  [/^ec2:.*NatGateway/, 'natgateway/nat-0'],
+  [/^ec2:.*InternetGateway/, 'internet-gateway/igw-0'],
+  [/^ec2:.*NetworkAcl/, 'network-acl/acl-0'],
+  [/^ec2:.*NetworkInterface/, 'network-interface/eni-0'],
+  [/^ec2:.*VpcEndpoint/, 'vpc-endpoint/vpce-0'],
+  [/^ec2:.*Vpc/, 'vpc/vpc-0'],
+  [/^ec2:.*SecurityGroup/, 'security-group/sg-0'],
+  [/^ec2:.*Route/, 'route-table/rtb-0'],
+  [/^ec2:.*Subnet/, 'subnet/subnet-0'],
+  [/^ec2:.*Address/, 'elastic-ip/eipalloc-0'],
+  [/^ec2:.*Volume/, 'volume/vol-0'],
+  [/^ec2:.*Snapshot/, 'snapshot/snap-0'],
+  [/^ec2:.*Image/, 'image/ami-0'],
+  [/^ec2:/, 'instance/i-0'],
+  [/^elasticloadbalancing:.*Target/, `targetgroup/${BALANCER}`],
+  [/^elasticloadbalancing:(Delete|Modify)Listener/, `listener/net/${BALANCER}/0`],
+  [/^elasticloadbalancing:/, `loadbalancer/net/${BALANCER}`],
+];
+
+/** Where a statement lists a pattern for each type, the type that an action takes. */
+const TYPES: readonly (readonly [actions: RegExp, type: string])[] = [
+  [/^iam:.*InstanceProfile/, ':instance-profile/'],
+  [/^iam:/, ':role/'],
+  [/^route53:.*HealthCheck/, ':healthcheck/'],
+  [/^route53:GetChange$/, ':change/'],
+  [/^route53:/, ':hostedzone/'],
+];
+
+/** @param patterns the `Resource` of the statement that allows the action */
+export function simulatedResources(
+  action: string,
+  patterns: readonly string[],
+  { region, accountId }: PolicyPlace,
+): string[] {
+  if (patterns.includes('*')) return ['*'];
+  const [, example] = EXAMPLES.find(([actions]) => actions.test(action)) ?? [];
+  if (example !== undefined) {
+    const owner = /^(image|snapshot)\//.test(example) ? '' : accountId;
+    return [`arn:${partitionOf(region)}:${action.split(':')[0]}:${region}:${owner}:${example}`];
+  }
+  const [, type = ''] = TYPES.find(([actions]) => actions.test(action)) ?? [];
+  return patterns
+    .filter((pattern) => pattern.includes(type))
+    .map((pattern) => pattern.replace(':*:', `:${accountId}:`).replaceAll('*', NAME));
 }

@@ -1,13 +1,14 @@
 /** What Prometheus is told of an environment: read from Temporal and the zone store when it asks. */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
+import type { Client } from '@temporalio/client';
 import { Gauge, Registry } from 'prom-client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { Session } from '../../connections/session.ts';
+import { lookAtQueues } from '../operations/queues.ts';
 import { BackupMetrics } from './backups.ts';
 import { CertificateMetrics } from './certificates.ts';
 import { OperationMetrics } from './operations.ts';
-import { QueueMetrics } from './queues.ts';
 import { readTargets } from './targets.ts';
 
 interface Collector {
@@ -100,5 +101,29 @@ export async function serveMetrics(exporter: Exporter, address: string): Promise
       cause: error,
       expectation: 'an address of this computer with a free port, e.g. 127.0.0.1:9465',
     });
+  }
+}
+
+// Whether each queue has a worker, as Prometheus reads it.
+
+export class QueueMetrics {
+  readonly registry = new Registry();
+  readonly #polled = new Gauge({
+    name: 'zonewright_task_queue_polled',
+    help: '1 where a worker has asked a task queue for work within the last minute, else 0',
+    labelNames: ['queue', 'version'],
+    registers: [this.registry],
+  });
+  readonly #client: Client;
+
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  /** @param zones that are there */
+  async update(zones: readonly string[]): Promise<void> {
+    const seen = await lookAtQueues(this.#client, zones);
+    this.#polled.reset();
+    for (const { queue, version = '', polled } of seen) this.#polled.set({ queue, version }, polled ? 1 : 0);
   }
 }

@@ -7,16 +7,24 @@ import type { Session } from '../../connections/session.ts';
 import { readSeen, writeOver } from '../../connections/zone-store.ts';
 import { cut } from '../../domain/cut.ts';
 import { MINUTE } from '../../domain/durations.ts';
-import { readStored } from '../../domain/stored.ts';
 import { reasonOf } from '../../domain/reasons/failure.ts';
-import { listOperations } from '../operations/operations.ts';
+import { readStored } from '../../domain/stored.ts';
+import { listOperations, type OperationSummary } from '../operations/operations.ts';
 import { endOf } from '../operations/outcome.ts';
-import { lookAtQueues } from '../operations/queues.ts';
+import { lookAtQueues, type QueueSeen } from '../operations/queues.ts';
 import { listManifests } from '../zones/manifests.ts';
-import { ofOperation, ofQueue, type Happening } from './happenings.ts';
-import type { Notification } from './notification.ts';
-import { forget, LATE_MS, MOST_ATTEMPTS, note, OUTBOX, outboxSchema, take } from './outbox.ts';
-import type { Letter, Outbox } from './outbox.ts';
+import type { Event, Notification } from './notification.ts';
+import {
+  forget,
+  LATE_MS,
+  MOST_ATTEMPTS,
+  note,
+  OUTBOX,
+  outboxSchema,
+  take,
+  type Letter,
+  type Outbox,
+} from './outbox.ts';
 import { send } from './send.ts';
 import type { Receiver } from './settings.ts';
 
@@ -141,4 +149,54 @@ export class Notifier {
   get #place() {
     return { bucket: this.#options.session.context.store.bucket, key: OUTBOX };
   }
+}
+
+// What there is to tell, derived from what Temporal lists: nothing here remembers anything.
+
+export interface Happening extends Pick<Notification, 'text' | 'zone' | 'question' | 'operation' | 'queue'> {
+  /** Tells it from all others, as long as it lasts. */
+  readonly key: string;
+  readonly event: Event;
+}
+
+/** Who aborts or cancels one knows it. */
+const FAILED: readonly string[] = ['failed', 'terminated', 'timed out'];
+
+/**
+ * What is to be told of an operation.
+ *
+ * @param began when notifications did: what had ended before is no news
+ */
+function ofOperation({ said, ...operation }: OperationSummary, began: string): Happening | undefined {
+  const { operation: id, zone, state, endedAt } = operation;
+  const name = zone === undefined ? operation.type : `${operation.type} of ${zone}`;
+  const happening = (key: string, event: Event, what: string): Happening => ({
+    ...{ key: `${id} ${key}`, event, text: `${name} ${what}`, operation },
+    ...(zone === undefined ? {} : { zone }),
+  });
+  if (endedAt !== undefined) {
+    if (endedAt < began) return undefined;
+    if (state === 'done') return happening('ended', 'done', 'is done');
+    return FAILED.includes(state) ? happening('ended', 'failed', `has ended: ${state}`) : undefined;
+  }
+  const { question } = said ?? {};
+  if (question) {
+    return { ...happening(`asked ${question.askedAt}`, 'question', `asks: ${question.text}`), question };
+  }
+  // Its own words: the state that Temporal lists may still be that of a question which was answered just now.
+  if (said?.state !== 'blocked') return undefined;
+  return happening('blocked', 'blocked', `is stuck: ${said.headline}`);
+}
+
+function ofQueue({ polled, zone, ...queue }: QueueSeen): Happening | undefined {
+  if (polled) return undefined;
+  const name = [
+    `"${queue.queue}"`,
+    ...(queue.version === undefined ? [] : [`(version ${queue.version})`]),
+  ].join(' ');
+  return {
+    ...{ key: `no worker ${name}`, event: 'no-worker', queue },
+    text: `No worker takes up what comes to ${name}`,
+    ...(zone === undefined ? {} : { zone }),
+  };
 }

@@ -1,10 +1,9 @@
 /** Finds an operation by what people call it: its workflow id, or one of its runs as tags, records and commands name it. */
-import { WorkflowNotFoundError } from '@temporalio/client';
-import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
-import { operationOf } from '../../domain/operation-id.ts';
+import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
+import { noteDeprecated } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { operationOf } from '../../domain/operation-id.ts';
 import { queryMatch } from '../../domain/visibility-query.ts';
-import { describeByDeprecatedId } from './deprecated-ids.ts';
 
 /** Of `roll-zone03-web.c2ca84dc` the workflow id and the end of its first run's id. */
 const ONE_RUN = /^(.+)\.([0-9a-f]{8})$/;
@@ -55,5 +54,29 @@ export const LAST_RUN = "ExecutionStatus != 'ContinuedAsNew'";
 async function earlierRun(client: Client, workflowId: string, name: string): Promise<string | undefined> {
   const query = `${queryMatch('WorkflowId', workflowId)} AND ${LAST_RUN}`;
   for await (const info of client.workflow.list({ query })) if (operationOf(info) === name) return info.runId;
+  return undefined;
+}
+
+// Workflow ids of 0.1.0 that are spelled differently now.
+
+/** A proof's id ends with the name of its backup, which has a dot: `prove-zone03-backup-zone03.69300b96`. */
+const PROOF_WITH_DOT = /^prove-.+\.[0-9a-f]{8}$/;
+
+/** Finds a proof by its id of 0.1.0: one that was started since, with a dash in its id, or else one that 0.1.0 started. */
+async function describeByDeprecatedId(
+  client: Client,
+  id: string,
+): Promise<WorkflowExecutionDescription | undefined> {
+  if (!PROOF_WITH_DOT.test(id)) return undefined;
+  const currentId = id.replaceAll('.', '-');
+  for (const workflowId of [currentId, id]) {
+    try {
+      const found = await client.workflow.getHandle(workflowId).describe();
+      if (workflowId === currentId) noteDeprecated(`operation id "${id}": use "${currentId}"`);
+      return found;
+    } catch (error) {
+      if (!(error instanceof WorkflowNotFoundError)) throw error;
+    }
+  }
   return undefined;
 }

@@ -1,14 +1,13 @@
 /** Why an operation waits and how far it is. */
-import { WorkflowNotFoundError } from '@temporalio/client';
-import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
-import type { Explanation, Progress, StepView } from '../../domain/explain.ts';
+import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
+import { DefaultFailureConverter, defaultPayloadConverter } from '@temporalio/common';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { canBeQueried, unpolledQueues } from '../../connections/pollers.ts';
+import type { Explanation, Progress, Retry, StepView } from '../../domain/explain.ts';
+import { reasonOf } from '../../domain/reasons/failure.ts';
 import { describeWorkflow } from './describe.ts';
-import { endOf } from './outcome.ts';
-import type { OperationFailure } from './outcome.ts';
-import { withParts } from './parts.ts';
-import { withActivities } from './pending-activities.ts';
+import { endOf, type OperationFailure } from './outcome.ts';
+import { isFailing } from './retries.ts';
 
 /** A query that takes longer than this has no worker to answer it. */
 const ANSWER_MS = 3_000;
@@ -150,3 +149,81 @@ async function ask<T>(
     return undefined; // no worker, or one that is busy with something else
   }
 }
+
+// What operations say that are parts of another, for those who look at that one.
+
+/** The explanation with what its open parts ask or wait for: an operation knows of them only that they have not ended. */
+async function withParts(
+  client: Client,
+  said: Explanation,
+  { raw }: Pick<WorkflowExecutionDescription, 'raw'>,
+): Promise<Explanation> {
+  const parts = await Promise.all(
+    (raw.pendingChildren ?? []).map(async ({ workflowId }) => {
+      const { memo } = await describeWorkflow(client, workflowId ?? '');
+      return memo?.['explain'] as Explanation | undefined;
+    }),
+  );
+  const lines = parts.flatMap((part) => (part === undefined ? [] : linesOf(part)));
+  return lines.length === 0 ? said : { ...said, progress: [...(said.progress ?? []), ...lines] };
+}
+
+const linesOf = ({ operation, headline, question }: Explanation): string[] => [
+  `${operation} ${headline}`,
+  ...(question === undefined
+    ? []
+    : [`answer with: zonewright op decide ${operation} <${question.choices.join('|')}>`]),
+];
+
+// What the activities that an operation waits for say: how far they are, and what they fail of.
+
+const failures = new DefaultFailureConverter();
+
+type Description = Pick<WorkflowExecutionDescription, 'raw'>;
+type Pending = NonNullable<Description['raw']['pendingActivities']>[number];
+type Time = Pending['scheduledTime'];
+
+/** The explanation with what only the server knows; an operation itself hears of an activity once it has ended. */
+function withActivities(said: Explanation, { raw }: Description): Explanation {
+  const pending = raw.pendingActivities ?? [];
+  const progress = pending.flatMap(progressOfInPendingActivities);
+  const retries = pending.flatMap(retryOf);
+  const first = retries.find(isFailing);
+  const isSilent = said.state === 'running' && first !== undefined;
+  return {
+    ...said,
+    ...(isSilent ? { headline: `${first.activity} fails and is tried again` } : {}),
+    ...(progress.length === 0 ? {} : { progress }),
+    ...(retries.length === 0 ? {} : { retries }),
+  };
+}
+
+/** Activities that take long say in their heartbeats how far they are: `{progress}`. */
+function progressOfInPendingActivities({ heartbeatDetails }: Pending): string[] {
+  const [details] = heartbeatDetails?.payloads ?? [];
+  const said = details && defaultPayloadConverter.fromPayload<{ progress?: unknown } | null>(details);
+  return typeof said?.progress === 'string' ? [said.progress] : [];
+}
+
+function retryOf(pending: Pending): Retry[] {
+  const { activityType, activityOptions, attempt, lastFailure, expirationTime } = pending;
+  if (!lastFailure) return [];
+  const until = msOf(expirationTime);
+  const next = msOf(pending.nextAttemptScheduleTime);
+  // The server notes when the last attempt was scheduled, not when the first one was.
+  const since = until - msOf(activityOptions?.scheduleToCloseTimeout);
+  return [
+    {
+      activity: activityType?.name ?? 'an activity',
+      attempt: attempt ?? 1,
+      type: lastFailure.applicationFailureInfo?.type || 'Failed',
+      error: reasonOf(failures.failureToError(lastFailure, defaultPayloadConverter)),
+      ...(since > 0 ? { since: isoOf(since), until: isoOf(until) } : {}),
+      ...(next > 0 ? { next: isoOf(next) } : {}),
+    },
+  ];
+}
+
+/** Milliseconds; 0 for none. */
+const msOf = (time: Time): number => (time ? Number(time.seconds) * 1_000 + (time.nanos ?? 0) / 1e6 : 0);
+const isoOf = (ms: number): string => new Date(ms).toISOString();

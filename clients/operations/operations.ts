@@ -7,7 +7,6 @@ import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import type { OperationOutcome, OperationState } from '../../domain/states.ts';
 import { queryMatch } from '../../domain/visibility-query.ts';
 import { describeWorkflow, LAST_RUN } from './describe.ts';
-import { closedState, OUTCOME_TERMS } from './states.ts';
 
 export interface OperationSummary {
   readonly id: string;
@@ -116,3 +115,27 @@ function summaryOf(info: Facts): OperationSummary {
 export async function describeOperation(client: Client, id: string): Promise<OperationSummary> {
   return summaryOf(await describeWorkflow(client, id));
 }
+
+// How Temporal says what we call the state of an operation.
+
+const CLOSED: Readonly<Record<string, OperationOutcome>> = {
+  COMPLETED: 'done',
+  FAILED: 'failed',
+  CANCELLED: 'cancelled',
+  TERMINATED: 'terminated',
+  TIMED_OUT: 'timed out',
+};
+
+/** @param said the state that it said last: what was aborted has failed for Temporal */
+const closedState = (status: string, said: string | undefined): string =>
+  status === 'FAILED' && said === 'aborted' ? said : (CLOSED[status] ?? status);
+
+/** In a visibility query, what tells operations that have ended so. What was terminated still bears its last state. */
+const OUTCOME_TERMS: Readonly<Record<OperationOutcome, string>> = {
+  done: "ExecutionStatus = 'Completed'",
+  failed: `ExecutionStatus = 'Failed' AND ${SEARCH_ATTRIBUTES.state} != 'aborted'`,
+  aborted: `ExecutionStatus = 'Failed' AND ${SEARCH_ATTRIBUTES.state} = 'aborted'`,
+  cancelled: "ExecutionStatus = 'Canceled'",
+  terminated: "ExecutionStatus = 'Terminated'",
+  'timed out': "ExecutionStatus = 'TimedOut'",
+};

@@ -1,13 +1,19 @@
 /** A zone as a picture: availability zones, subnets, machines with what runs on them, and the ways in and out. */
-import { LETTERS, type SubnetPlan } from '../../domain/zone/addresses.ts';
+import {
+  LETTERS,
+  slotAddress,
+  type SubnetName,
+  type SubnetPlan,
+  type ZoneAddresses,
+} from '../../domain/zone/addresses.ts';
 import { addressesOf } from '../../domain/zone/layout.ts';
+import { machineNamed } from '../../domain/zone/machine-names.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { gatewayFor, type Letter } from '../../domain/zone/network-steps.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
+import type { MachineView } from '../zones/machines.ts';
 import { drawCard, stack, TONES, type Card, type Chip, type Placed } from './cards.ts';
-import { fitting, INK, QUIET, sheet, text } from './svg.ts';
-import { drawWays, type Ways } from './ways.ts';
-import { cardsIn } from './zone-cards.ts';
+import { arrow, fitting, INK, QUIET, sheet, text } from './svg.ts';
 
 const MARGIN = 20;
 const COLUMN = 410;
@@ -118,3 +124,86 @@ function waysOf({ spec, nats }: Drawn, open: readonly Subnet[], closed: readonly
     leaving: closed.map(({ x, y }, at) => ({ x: x + 70, y, by: gatewayFor(LETTERS[at] ?? 'a', nats) })),
   };
 }
+
+// What stands in each subnet of a zone: its machines with what runs on them, and gateways to the world.
+
+function cardsIn(addresses: ZoneAddresses, overview: ZoneOverview): Map<SubnetName, Card[]> {
+  const cards = new Map<SubnetName, Card[]>();
+  const add = (subnet: SubnetName, card: Card) => cards.set(subnet, [...(cards.get(subnet) ?? []), card]);
+  for (const machine of overview.machines) {
+    const named = machineNamed(machine.machine);
+    if (named === undefined) continue;
+    const { subnet, privateIp } = slotAddress(addresses, named.role, named.slot);
+    const about = [machine.address ?? privateIp, machine.instanceId, machine.instanceType]
+      .filter(Boolean)
+      .join('  ');
+    const chips = named.role === 'border' ? routesIn(overview) : carried(machine);
+    add(subnet, { title: machine.machine, about, is: stateOf(machine), chips });
+  }
+  // Below the machines: the ways of the private subnets end there.
+  for (const letter of LETTERS) {
+    const address = overview.addresses.leavesBy[letter];
+    if (address !== undefined)
+      add(`public-${letter}`, { title: `NAT gateway ${letter}`, about: address, chips: [] });
+  }
+  return cards;
+}
+
+function stateOf({ state, kubernetes }: MachineView): Chip {
+  if (state !== 'running') return { words: state, tone: state === 'unknown' ? 'quiet' : 'bad' };
+  if (kubernetes === null) return { words: state, tone: 'quiet' };
+  if (kubernetes.unready !== undefined) return { words: 'not ready', tone: 'bad' };
+  return kubernetes.cordoned ? { words: 'cordoned', tone: 'doubtful' } : { words: 'ready', tone: 'good' };
+}
+
+const carried = ({ kubernetes }: MachineView): Chip[] =>
+  (kubernetes?.instances ?? []).map(({ instance, ready }) =>
+    ready ? { words: instance } : { words: `${instance} is not ready`, tone: 'bad' },
+  );
+
+/** `/web/ → web`, `shop.example.com → web`, `TCP 7000 → db` */
+const routesIn = ({ services, addresses }: ZoneOverview): Chip[] =>
+  services.flatMap(({ service, urls }) =>
+    urls.map((url) => {
+      const { protocol, hostname, port, pathname } = new URL(url);
+      const there = hostname === addresses.name ? pathname : hostname;
+      return { words: `${protocol === 'tcp:' ? `TCP ${port}` : there} → ${service}` };
+    }),
+  );
+
+// The ways between the world and the machines of a zone: in by its borders, out by its NAT gateways.
+
+export interface Ways {
+  readonly borders: readonly Placed[];
+  /** What they let in: `TCP 80, 443`. */
+  readonly ports: string;
+  readonly gateways: Readonly<Partial<Record<Letter, Placed>>>;
+  /** Private subnets, and the gateway of each. */
+  readonly leaving: readonly { readonly x: number; readonly y: number; readonly by: Letter }[];
+}
+
+/** Between arrow and label. */
+const APART = 8;
+
+/** @param world where it ends */
+const drawWays = ({ borders, ports, gateways, leaving }: Ways, world: number): string[] => [
+  ...borders.map(({ x, y, width }) => {
+    const at = x + width - 60;
+    return arrow(`M${at} ${world}V${y - 2}`, ' fill="none"') + label(at, world, ports);
+  }),
+  ...Object.values(gateways).map(({ x, y, width, height }) => {
+    const at = x + width + 16;
+    return (
+      arrow(`M${x + width} ${y + height / 2}H${at}V${world + 2}`, ' fill="none"') + label(at, world, 'out')
+    );
+  }),
+  ...leaving.flatMap(({ x, y, by }) => {
+    const gateway = gateways[by];
+    if (gateway === undefined) return [];
+    const [to, bottom] = [gateway.x + 60, gateway.y + gateway.height + 2];
+    return arrow(`M${x} ${y}V${y - 20}H${to}V${bottom}`, ' fill="none"');
+  }),
+];
+
+const label = (x: number, world: number, words: string): string =>
+  text(x - APART, world + 20, 11, QUIET, fitting(words, 11, 250), ' text-anchor="end"');

@@ -1,7 +1,16 @@
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash, randomUUID, type Hash } from 'node:crypto';
+import { constants, createReadStream, createWriteStream } from 'node:fs';
 import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { byPath, canonicalListing } from '../../domain/archive.ts';
+import { basename, join } from 'node:path';
+import { Readable, Transform } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { createGzip } from 'node:zlib';
+import { pack, type Pack } from 'tar-stream';
+import { AGENTS } from '../../domain/agents.ts';
+import { byPath, canonicalListing, type ArchiveEntry } from '../../domain/archive.ts';
+import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
+import { unitName } from '../../domain/machines/agent.ts';
+import { SERVER_UNITS } from '../../domain/machines/servers.ts';
 import { EXTRAS, type Extra, type Recipe } from '../../domain/recipe.ts';
 import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
 import { recipeForBuilder } from '../credentials-in-files.ts';
@@ -9,8 +18,6 @@ import { FileHashes } from './hashes.ts';
 import type { ArchiveSource } from './possible.ts';
 import { readRecipe } from './read-recipe.ts';
 import { collectSources, type ToolResolver } from './sources.ts';
-import { writeArchive, type EntryToWrite } from './write-archive.ts';
-import { mustHaveZoneUnits } from './zone-units.ts';
 
 export interface PackOptions {
   readonly resolveTool: ToolResolver;
@@ -125,4 +132,119 @@ async function packTo(archivePath: string, entries: readonly EntryToWrite[]): Pr
   } finally {
     await rm(partial, { force: true });
   }
+}
+
+export interface EntryToWrite extends ArchiveEntry {
+  readonly content: { readonly file: string } | { readonly text: string };
+}
+
+/**
+ * Writes a tar.gz whose bytes depend on the entries only: their order is the caller's, and times, users and groups
+ * are zero. Streams, so memory does not grow with what is packed.
+ *
+ * @throws {ZonewrightError} when a file is no longer what was listed
+ */
+export async function writeArchive(
+  entries: readonly EntryToWrite[],
+  to: string,
+): Promise<{ sha256: string; bytes: number }> {
+  const tar = pack();
+  const hash = createHash('sha256');
+  let bytes = 0;
+  const counting = passing((chunk) => {
+    hash.update(chunk);
+    bytes += chunk.length;
+  });
+  // Level 1: executables shrink nearly as much as at 6, in a third of the time.
+  const written = pipeline(tar, createGzip({ level: 1 }), counting, createWriteStream(to));
+  const filled = (async () => {
+    for (const entry of entries) await writeEntry(tar, entry);
+    tar.finalize();
+  })().catch((error: unknown) => {
+    tar.destroy(error as Error);
+    throw error;
+  });
+  const [writing, filling] = await Promise.allSettled([written, filled]);
+  // A failure to fill destroys the pipeline too; it is the cause.
+  if (filling.status === 'rejected') throw filling.reason;
+  if (writing.status === 'rejected') throw writing.reason;
+  return { sha256: hash.digest('hex'), bytes };
+}
+
+async function writeEntry(tar: Pack, { path, mode, bytes, sha256, content }: EntryToWrite): Promise<void> {
+  const isFolder = path.endsWith('/');
+  const header = {
+    name: path,
+    // tar-stream takes the type from these bits, and without them would replace a mode of 0000 with its default.
+    mode: mode | (isFolder ? constants.S_IFDIR : constants.S_IFREG),
+    size: bytes,
+    mtime: new Date(0),
+    uid: 0,
+    gid: 0,
+    uname: '',
+    gname: '',
+  };
+  if (isFolder) return void tar.entry(header);
+  const source =
+    'text' in content ? Readable.from([Buffer.from(content.text)]) : createReadStream(content.file);
+  const hash: Hash = createHash('sha256');
+  try {
+    await pipeline(
+      source,
+      passing((chunk) => hash.update(chunk)),
+      tar.entry(header),
+    );
+  } catch (cause) {
+    throw new ZonewrightError('Conflict', `Cannot pack "${path}": its size changed while it was packed`, {
+      cause,
+    });
+  }
+  if (hash.digest('hex') === sha256) return;
+  throw new ZonewrightError('Conflict', `Cannot pack "${path}": it changed while it was packed`);
+}
+
+const passing = (see: (chunk: Buffer) => void): Transform =>
+  new Transform({
+    transform(chunk: Buffer, _encoding, done) {
+      see(chunk);
+      done(null, chunk);
+    },
+  });
+
+// Refuses a zone recipe whose machines could not join, such as a copy of the recipe of 0.1.0.
+
+/**
+ * Missing units are not added for the user: they depend on packages and files that such a recipe lacks as well.
+ *
+ * @param file the recipe's file, for the error
+ * @throws {InvalidInput} naming the units that the join starts and the image would not have
+ */
+async function mustHaveZoneUnits(
+  file: string,
+  { files }: Pick<Recipe, 'files'>,
+  sources: readonly ArchiveSource[],
+): Promise<void> {
+  // Units that come with the agents count only once a script has installed them.
+  const own = sources
+    .filter(({ path }) => !path.includes('/agents/units/'))
+    .map(({ path }) => basename(path));
+  const isZoneRecipe =
+    files.some(({ tool }) => tool === 'zonewright-agents') && own.includes('kubelet.service');
+  if (!isZoneRecipe) return;
+  const scripts = sources.filter(({ path }) => path === 'install.sh' || path.startsWith('install.d/'));
+  const script = (await Promise.all(scripts.map((each) => readFile(each.file, 'utf8')))).join('\n');
+  // A script can do anything, so it gets the benefit of the doubt for whatever it mentions.
+  const installsAgents = /agents\W*\/units/.test(script);
+  const agents = Object.entries(AGENTS).flatMap(([name, agent]) =>
+    installsAgents || 'onlyIfTold' in agent ? [] : [unitName(name, agent)],
+  );
+  // containerd's unit comes with its package.
+  const servers = Object.values(SERVER_UNITS)
+    .flat()
+    .filter((unit) => unit !== 'containerd.service');
+  const missing = [...servers, ...agents].filter((unit) => !own.includes(unit) && !script.includes(unit));
+  if (missing.length === 0) return;
+  const expected = `also ${missing.join(', ')}, which machines of this release start when they join. Use the recipe "builtin:zone", or keep only your additions in a recipe with "extends: builtin:zone"`;
+  const value = `${own.filter((name) => name.endsWith('.service')).length} units`;
+  throw new InvalidInput(file, [{ path: 'units', value, expected }]);
 }

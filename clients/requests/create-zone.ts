@@ -1,26 +1,25 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { monthlyCosts } from '../../domain/costs.ts';
-import type { PriceList } from '../../domain/prices.ts';
+import { monthlyCosts, type PriceList } from '../../domain/costs.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { printPlan, type Surroundings } from '../../domain/zone/print-plan.ts';
 import { zoneName } from '../../domain/zone/spec.ts';
+import { refuseZoneCredentials } from '../credentials-in-files.ts';
 import { sendRecipeForHosts } from '../images/request-bake.ts';
+import { drawPlan } from '../pictures/plan.ts';
 import { readPrices } from '../prices.ts';
-import { firstFree, mustBeHosted } from '../zones/index-of-zone.ts';
 import { quotasText } from '../quotas.ts';
 import { sendResourceSecrets } from '../secrets/resource-secrets.ts';
+import { firstFree, mustBeHosted } from '../zones/index-of-zone.ts';
 import { sendResources } from '../zones/initial-resources.ts';
 import { listManifests, readManifest } from '../zones/manifests.ts';
-import { planOf, prepareZone, refuseOtherPlace, type PreparedZone, UNBAKED } from '../zones/prepare.ts';
+import { mustBeApart } from '../zones/place.ts';
+import { planOf, prepareZone, refuseOtherPlace, UNBAKED, type PreparedZone } from '../zones/prepare.ts';
 import { readZoneSpec, type ReadZoneSpec } from '../zones/read-spec.ts';
-import { refuseZoneCredentials } from '../credentials-in-files.ts';
 import { bakeRequest } from './bake-ami.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
-import { mustBeApart } from '../zones/place.ts';
-import { drawPlan } from '../pictures/plan.ts';
 
 /** @throws {InvalidInput} naming what is wrong in the file, before anybody is asked anything */
 export const prepareCreateZone = async (

@@ -1,9 +1,13 @@
 import { resolve } from 'node:path';
+import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { temporalFromMachines } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { readText } from '../../connections/zone-store.ts';
+import { keeperId } from '../../domain/keeper/leases.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
 import { RELEASE } from '../../domain/release.ts';
+import { scheduleKey } from '../../domain/schedules.ts';
 import { ruleChanges } from '../../domain/zone/amend.ts';
 import { isOlder } from '../../domain/zone/border-activities.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
@@ -11,11 +15,12 @@ import { planMigration, type MigratePlan, type MigrateRequest } from '../../doma
 import { imageRelease } from '../../domain/zone/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { sendRecipeForHosts } from '../images/request-bake.ts';
+import { listOperations } from '../operations/operations.ts';
+import { listSchedules, showSchedule } from '../operations/read-schedules.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { mustBeTrusted } from '../temporal-identity.ts';
 import { table } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
-import { hasOldKeeper, oldOperations, oldSchedules, type OldOperation } from './left-by-old-release.ts';
 import { machinesOf, machineStates } from '../zones/machines.ts';
 import { imageOf, UNBAKED } from '../zones/prepare.ts';
 import { imageTags } from '../zones/releases.ts';
@@ -192,4 +197,62 @@ function operationLines(operations: readonly OldOperation[]): string[] {
       operations.map(({ id, type, remedy }) => [id, type, remedy]),
     ),
   ];
+}
+
+// What 0.1.0 left in Temporal for a zone. Its workers had no version, so its workflows have no versioning behavior.
+
+/** An operation whose history today's workers cannot replay. */
+export interface OldOperation {
+  readonly id: string;
+  readonly type: string;
+  /** What to do after terminating it. */
+  readonly remedy: string;
+}
+
+const MOST_OPERATIONS = 200;
+
+export async function oldOperations(client: Client, zone: string): Promise<OldOperation[]> {
+  const found: OldOperation[] = [];
+  // Only an operation that has had a workflow task is listed under its zone.
+  for (const { id, type } of await listOperations(client, { zone, limit: MOST_OPERATIONS }))
+    if (await runsUnversioned(client, id)) found.push({ id, type, remedy: remedyFor(type, zone) });
+  return found;
+}
+
+const hasOldKeeper = (client: Client, zone: string): Promise<boolean> =>
+  runsUnversioned(client, keeperId(zone));
+
+async function runsUnversioned(client: Client, workflowId: string): Promise<boolean> {
+  try {
+    const { status, raw } = await client.workflow.getHandle(workflowId).describe();
+    return status.name === 'RUNNING' && !raw.workflowExecutionInfo?.versioningInfo?.behavior;
+  } catch (error) {
+    if (error instanceof WorkflowNotFoundError) return false;
+    throw error;
+  }
+}
+
+function remedyFor(type: string, zone: string): string {
+  if (type === 'NodeJoin' || type === 'NodeRemove')
+    return `remove the half-finished node, which "zonewright node list ${zone}" shows`;
+  if (type === 'ApplyServices' || type === 'RollingServiceUpdate')
+    return 'roll or apply again; that replaces the instances of both versions';
+  if (type === 'EtcdRestore')
+    return `check the directors with "zonewright node list ${zone}", remove the extra one, and restore again`;
+  return 'start it again if you still need it';
+}
+
+/** Ids of the zone's schedules that carry a `retention`, or that the zone store has no copy of. */
+async function oldSchedules(
+  client: Client,
+  aws: Pick<AwsClients, 's3'>,
+  { bucket, zone }: { readonly bucket: string; readonly zone: string },
+): Promise<string[]> {
+  const found: string[] = [];
+  for (const { id } of (await listSchedules(client)).filter((schedule) => schedule.zone === zone)) {
+    const { input } = await showSchedule(client, id);
+    const hasRetention = input instanceof Object && 'retention' in input;
+    if (hasRetention || (await readText(aws, bucket, scheduleKey(id))) === undefined) found.push(id);
+  }
+  return found;
 }

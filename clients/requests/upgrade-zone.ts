@@ -1,12 +1,14 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import { duration } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
+import { planUpgrade, type UpgradeGround, type UpgradePlan } from '../../domain/upgrade.ts';
 import { mustBeRecreatable, type ClusterMade } from '../../domain/zone/cluster-made.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { zoneFactsSchema } from '../../domain/zone/facts.ts';
+import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec.ts';
-import { planUpgrade, type UpgradeGround } from '../../domain/upgrade.ts';
+import { unseenText, type StillLed } from '../../domain/zone/still-led.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readGroundIn } from '../services/ground.ts';
 import { namesLedTo, recordSetsOf } from '../zones/environment.ts';
@@ -16,9 +18,8 @@ import { lookAtClusterMade } from '../zones/look.ts';
 import { readZoneSpec, type ReadZoneSpec } from '../zones/read-spec.ts';
 import { requestCreation } from './create-zone.ts';
 import { goingIn, goingText } from './destroy-zone.ts';
-import { operationRequest, type OperationRequest } from './request.ts';
+import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
-import { changesText, notMoved, upgradedText, type Seen } from './upgrade-text.ts';
 import { clusterMadeIn, endingLines } from './zone-ending.ts';
 
 export interface UpgradeWish {
@@ -160,3 +161,47 @@ async function mustLoseNothing(sources: Sources, zone: string): Promise<ClusterM
     },
   );
 }
+
+// What the plan of an upgrade says between the zone that is made and the one that goes, and what came of it.
+
+/** What is looked up in the old zone for people alone: it may change meanwhile, and is no part of the plan's hash. */
+export interface Seen {
+  readonly led: StillLed;
+  /** Undefined where nobody could tell. */
+  readonly inCluster: ClusterMade | undefined;
+}
+
+/** Names that lead to the old zone, and that somebody else has to move. */
+const notMoved = (plan: UpgradePlan, { names }: StillLed): string[] =>
+  names.filter((name) => !plan.names.includes(name));
+
+/** What moves to the new zone, and what does not. */
+function changesText(plan: UpgradePlan, environment: string, { led, inCluster }: Seen): string {
+  const { zone, domain, services, soakMs } = plan;
+  const stay = notMoved(plan, led);
+  const lost = inCluster === undefined ? `whichever ${zone} has; nobody there says which` : inCluster.kept;
+  return [
+    services.length === 0
+      ? `Services: ${zone} runs none`
+      : `Services: as they run in ${zone} then: ${services.join(', ')}`,
+    `Names: ${namesText(plan, environment, led)}`,
+    ...(stay.length === 0
+      ? []
+      : [
+          `Not moved: ${stay.join(', ')}; lead them to border.${domain} once it serves: until then ${zone} is not destroyed`,
+        ]),
+    ...(lost === undefined ? [] : [`Volumes: given up by --lose-volumes: ${lost}`]),
+    `Watched: for ${duration(soakMs)}; until ${zone} is being destroyed, an abort goes back`,
+  ].join('\n');
+}
+
+function namesText({ zone, to, names }: UpgradePlan, environment: string, led: StillLed): string {
+  if (names.length > 0) return `${names.join(', ')} lead to ${to}, no longer to ${zone}`;
+  return `none is moved: ${unseenText(zone, led) ?? `*.${environment} is not led to border.${zone}.${environment}`}`;
+}
+
+const upgradedText = ({ zone, to, names, destroyed }: ResultOf<'UpgradeZone'>): string =>
+  [
+    `${to} has taken the place of ${zone}${names.length === 0 ? '' : `: ${names.join(', ')} lead there`}`,
+    destroyed ? `${zone} is gone` : `${zone} is still there; "zonewright zone destroy ${zone}" ends it`,
+  ].join('\n');

@@ -1,20 +1,24 @@
 /** The Slack bot: takes what Slack delivers, answers whoever asked, and keeps the board. */
-import { App, HTTPReceiver, LogLevel, SocketModeReceiver, webApi } from '@slack/bolt';
-import type { Receiver } from '@slack/bolt';
 import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  App,
+  HTTPReceiver,
+  LogLevel,
+  SocketModeReceiver,
+  webApi,
+  type Logger,
+  type Receiver,
+} from '@slack/bolt';
 import { uiLink } from '../../connections/contexts.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
 import { outboundFetch, proxyDispatcher } from '../../connections/proxy.ts';
 import type { Session } from '../../connections/session.ts';
 import { recordOf } from '../operations/history.ts';
 import type { Sources } from '../requests/sources.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
-import { Board } from './board.ts';
-import type { BoardOptions } from './board.ts';
+import { Board, type BoardOptions } from './board.ts';
 import { Channel, retryAfter } from './channel.ts';
-import { COMMANDS } from './commands.ts';
-import type { StartCommand } from './commands.ts';
+import { COMMANDS, type StartCommand } from './commands.ts';
 import { installHandlers } from './handlers.ts';
-import { slackLogger } from './log.ts';
 import { Permissions } from './permissions.ts';
 import type { Delivery, SlackSettings } from './settings.ts';
 import { Wishes } from './wishes.ts';
@@ -174,4 +178,23 @@ async function whoAmI(slack: webApi.WebClient, channel: string): Promise<string>
       expectation: 'a token that Slack takes, and a channel that the bot was invited to',
     });
   }
+}
+
+// Bolt's and the Web API's warnings as lines; what they say in detail may hold what people wrote, so it is left out.
+
+const TOKENS = /\bx(?:ox[a-z]|app)-[\w-]+/g;
+
+function slackLogger(log: (line: string) => void): Logger {
+  const say = (level: string, said: readonly unknown[]): void =>
+    log(`${level}: ${said.map(String).join(' ').replaceAll(TOKENS, 'xox…')}`);
+  const nothing = (): void => undefined;
+  return {
+    debug: nothing,
+    info: nothing,
+    warn: (...said) => say('warning', said),
+    error: (...said) => say('error', said),
+    setLevel: nothing,
+    getLevel: () => LogLevel.WARN,
+    setName: nothing,
+  };
 }

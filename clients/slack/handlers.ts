@@ -11,11 +11,28 @@ import type {
 import { UNPARSED } from '../mrkdwn.ts';
 import { CONTROL_ACTION, wishSchema } from './buttons.ts';
 import { carriedBy, REASON_VIEW, reasonModal, reasonOf } from './modal.ts';
-import { Once } from './once.ts';
 import { DROP_ACTION, refusalText, START_ACTION } from './replies.ts';
 import { section } from './text.ts';
-import { requestId } from './wishes.ts';
-import type { Wishes } from './wishes.ts';
+import { requestId, type Wishes } from './wishes.ts';
+
+/** Does each request once, however often it is delivered; whoever delivers it again waits for the first. */
+const KEPT_MS = 600_000;
+
+class Once {
+  readonly #done = new Map<string, { readonly at: number; readonly work: Promise<void> }>();
+
+  do(request: string, body: () => Promise<void>): Promise<void> {
+    const now = Date.now();
+    for (const [key, { at }] of this.#done) if (at < now - KEPT_MS) this.#done.delete(key);
+    const known = this.#done.get(request);
+    if (known !== undefined) return known.work;
+    const work = body();
+    this.#done.set(request, { at: now, work });
+    // What failed may be tried again.
+    work.catch(() => this.#done.delete(request));
+    return work;
+  }
+}
 
 export const COMMAND = '/zonewright';
 

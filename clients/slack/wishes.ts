@@ -1,27 +1,27 @@
 /** What people ask from Slack: a plan, a start, an explanation, a control. Knows nothing of how requests arrive. */
 import { createHash } from 'node:crypto';
+import type { Client } from '@temporalio/client';
 import { z } from 'zod';
-import { personName } from '../../domain/people.ts';
-import type { Session } from '../../connections/session.ts';
-import { ambiguousDuration } from '../duration.ts';
-import { controlOperation } from '../operations/controls.ts';
-import { explainOperation } from '../operations/explain.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
+import type { Session } from '../../connections/session.ts';
+import { personName } from '../../domain/people.ts';
+import { ambiguousDuration } from '../duration.ts';
+import { escaped, escapedLine, inline } from '../mrkdwn.ts';
+import { controlOperation } from '../operations/controls.ts';
+import { describeWorkflow } from '../operations/describe.ts';
+import { explainOperation } from '../operations/explain.ts';
 import { describeOperation, listOperations } from '../operations/operations.ts';
 import type { Startable } from '../requests/request.ts';
 import type { Sources } from '../requests/sources.ts';
 import { startFields, type Asker } from '../requests/start-options.ts';
-import { startOnce } from '../requests/start-once.ts';
 import { messageOf } from './blocks.ts';
 import type { Message } from './channel.ts';
-import { findCommand, usageOf } from './commands.ts';
-import type { StartCommand } from './commands.ts';
+import { findCommand, usageOf, type StartCommand } from './commands.ts';
 import type { Carried } from './modal.ts';
 import type { Permissions } from './permissions.ts';
 import type { SlackPolicy } from './policy.ts';
 import { planBlocks } from './replies.ts';
-import { escaped, escapedLine, inline } from '../mrkdwn.ts';
-import { cutEscaped, section, payload, slackActor } from './text.ts';
+import { cutEscaped, payload, section, slackActor } from './text.ts';
 import { wordsOf } from './words.ts';
 
 export interface Asking {
@@ -167,3 +167,27 @@ export const plain = (text: string): Message => ({
   text: cutEscaped(text, 1_000),
   blocks: [section(text)],
 });
+
+/** Starts it, unless this very wish has started it already. */
+export async function startOnce(
+  client: Client,
+  request: Startable,
+  asker: Asker,
+  wish: string,
+): Promise<void> {
+  if (await startedBy(client, request.id, wish)) return;
+  try {
+    await request.start(client, asker, wish);
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.exitCode !== EXIT.refused) throw error;
+    if (!(await startedBy(client, request.id, wish))) throw error;
+  }
+}
+
+async function startedBy(client: Client, id: string, wish: string): Promise<boolean> {
+  const known = await describeWorkflow(client, id).catch((error: unknown) => {
+    if (error instanceof ClientError) return undefined;
+    throw error;
+  });
+  return known?.memo?.['request'] === wish;
+}

@@ -2,36 +2,40 @@
  * What commands print with `--json`, by its `format`. The number rises when what a field means changes or one goes; new
  * fields come without notice. `docs/json.md` is written from here: `node schema/generate.ts`.
  */
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import type { WorkerVersion } from '../../connections/deployments.ts';
+import type { Pass } from '../../domain/access.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import type { StepView } from '../../domain/explain.ts';
+import type { LogLine } from '../../domain/logs.ts';
+import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
+import type { DnsRecord } from '../../domain/resources/dns-records.ts';
+import type { ScheduleDetails, ScheduleSummary } from '../../domain/schedules.ts';
+import type { CoreService } from '../../domain/services/core.ts';
 import type { InstanceState } from '../../domain/services/instances.ts';
+import type { Converted } from '../../domain/services/pki-catalog.ts';
 import type { RecordedService } from '../../domain/services/record.ts';
 import type { Revision } from '../../domain/services/revisions.ts';
 import type { SecretVersion } from '../../domain/services/secret-versions.ts';
-import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
-import type { MachineRelease } from '../../domain/zone/releases.ts';
+import type { LayerHealth } from '../../domain/zone/health.ts';
 import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import type { WatchState } from '../zones/watch.ts';
-import type { ZonewrightContext } from '../../connections/contexts.ts';
-import type { WorkerVersion } from '../../connections/deployments.ts';
-import type { LogLine } from '../../domain/logs.ts';
+import type { DelegationSet, Naming } from '../../domain/zone/naming.ts';
+import type { MachineRelease } from '../../domain/zone/releases.ts';
+import type { Diagnosis } from '../doctor/doctor.ts';
 import type { BakedImage } from '../images/catalog.ts';
-import type { Explained } from '../operations/explain.ts';
 import type { Notification } from '../notify/notification.ts';
+import type { Explained } from '../operations/explain.ts';
 import type { OperationSummary } from '../operations/operations.ts';
 import type { OperationFailure } from '../operations/outcome.ts';
 import type { OperationRecord } from '../operations/records.ts';
-import type { ScheduleDetails, ScheduleSummary } from '../../domain/schedules.ts';
 import type { MachinesSeen, ZoneOverview } from '../overview/zone.ts';
 import type { Project } from '../project/create-project.ts';
 import type { ServiceSummary } from '../services/summary.ts';
-import type { AccountDocuments } from './account-documents.ts';
+import type { SetupDocument } from '../setup/account.ts';
+import type { WatchState } from '../zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
-import type { LayerHealth } from '../../domain/zone/health.ts';
-import type { CoreService } from '../../domain/services/core.ts';
-import type { CertificateDocuments } from './certificate-documents.ts';
 
 export interface Documents extends AccountDocuments, CertificateDocuments {
   /** Instead of any other: why a command ended with another code than 0 before it had a result. */
@@ -234,3 +238,39 @@ export type OutcomeDocument =
   | { readonly operation: string; readonly state: 'failed'; readonly error: OperationFailure }
   /** It goes on: the command was detached, or `--wait` ran out. */
   | { readonly operation: string; readonly state: 'running' };
+
+// What commands print with `--json` that look at an AWS account or change it, as a part of `documents.ts`.
+
+export interface AccountDocuments {
+  /** `aws policy`: IAM policies by the host of workers that they are for. */
+  'policies/1': { readonly policies: Readonly<Record<string, object>> };
+  /** `aws setup`: what it changes or has changed in the account, and what was there before it. */
+  'setup/1': SetupDocument;
+  /** `aws setup --template`: for CloudFormation. */
+  'template/1': { readonly template: object };
+  /** `zone delegation`: what the domain above zones must say of them, by zone, and what it says today. */
+  'delegations/1': {
+    readonly delegationSet: DelegationSet;
+    readonly zones: readonly (Pick<Naming, 'domain' | 'parent' | 'actual'> & {
+      readonly record: DnsRecord;
+    })[];
+  };
+  /** `doctor`: what an environment lacks, by the check that found it; exit code 3 where it lacks anything. */
+  'diagnosis/1': Diagnosis;
+}
+
+// What commands print with `--json` that are about certificates, as a part of `documents.ts`.
+
+export interface CertificateDocuments {
+  /** `zone kubeconfig`: the file that the zone is in now, as whom and how long; `port` is that of `zone tunnel`. */
+  'kubeconfig/1': Pick<Pass, 'person' | 'may' | 'expiresAt'> & {
+    readonly zone: string;
+    readonly file: string;
+    readonly context: string;
+    readonly port: number;
+    /** At that port of this computer, unless the zone's file has an `api`. */
+    readonly server: string;
+  };
+  /** `pki convert`: what becomes of each certificate and pair of keys. */
+  'converted-catalog/1': { readonly converted: readonly Converted[] };
+}

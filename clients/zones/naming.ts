@@ -6,10 +6,9 @@ import {
 } from '@aws-sdk/client-route-53';
 import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
 import { DnsLookup, type DnsSettings } from '../../connections/dns-lookup.ts';
-import { delegatedTo, nearestServed, parentOf } from '../../domain/dns.ts';
-import { plainName } from '../../domain/dns-names.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { delegatedTo, nearestServed, parentOf, plainName } from '../../domain/dns.ts';
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../domain/errors.ts';
 import { allPages } from '../../domain/pages.ts';
 import {

@@ -1,31 +1,32 @@
 /** From a person's zone file to the plan of a zone: finds out what the plan needs to know. Changes nothing. */
 import { dirname } from 'node:path';
-import { InvalidInput } from '../../domain/errors.ts';
+import type { AwsClients } from '../../connections/aws.ts';
+import { temporalFromMachines, type ZonewrightContext } from '../../connections/contexts.ts';
+import { DnsLookup } from '../../connections/dns-lookup.ts';
+import { nearestServed } from '../../domain/dns.ts';
+import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { EXTRAS } from '../../domain/recipe.ts';
 import type { ZoneFacts } from '../../domain/zone/facts.ts';
-import { planZone } from '../../domain/zone/plan.ts';
-import type { ZonePlan } from '../../domain/zone/plan.ts';
-import { imageRelease } from '../../domain/zone/releases.ts';
 import type { Naming } from '../../domain/zone/naming.ts';
+import { planZone, type ZonePlan } from '../../domain/zone/plan.ts';
+import { imageRelease } from '../../domain/zone/releases.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec.ts';
 import { otherKubernetes } from '../../domain/zone/versions.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import type { AwsClients } from '../../connections/aws.ts';
-import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { findVerified } from '../images/catalog.ts';
-import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
+import { mustBeAccount } from '../account.ts';
 import { refuseZoneCredentials, withoutChartCredentials } from '../credentials-in-files.ts';
-import { mustBePlaced } from './place.ts';
-import { requestBake } from '../images/request-bake.ts';
-import type { BakeRequest } from '../images/request-bake.ts';
-import type { ToolResolver } from '../recipes/sources.ts';
+import { delegationIssues, hostedZoneOf } from '../delegation.ts';
+import { findVerified } from '../images/catalog.ts';
+import { requestBake, type BakeRequest } from '../images/request-bake.ts';
+import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
 import { mustHaveQuota, needsOf, type QuotaUse } from '../quotas.ts';
+import type { ToolResolver } from '../recipes/sources.ts';
 import { mustBeTrusted } from '../temporal-identity.ts';
-import { factsOf } from './facts.ts';
 import { plannedResources, readResources, withoutSecretValues, type Rendered } from './initial-resources.ts';
 import { namingOf } from './naming.ts';
-import { readZoneSpec, type ReadZoneSpec } from './read-spec.ts';
+import { mustBePlaced } from './place.ts';
 import { withPrivateCharts } from './private-charts.ts';
+import { readZoneSpec, type ReadZoneSpec } from './read-spec.ts';
 
 /** An id that no image has: stands in the plan for the image that is still to be baked. */
 export const UNBAKED = 'ami-00000000';
@@ -180,3 +181,45 @@ export async function imageOf(
 /** The plan of a prepared zone, with the image that it has or that was baked for it. */
 export const planOf = ({ spec, facts }: Pick<PreparedZone, 'spec' | 'facts'>, imageId: string): ZonePlan =>
   planZone(spec, { ...facts, imageId }, nodeUserData);
+
+// What the plan of a zone needs to know of its account and of the domain above it.
+
+/** All but the image. @throws {InvalidInput} where the account is not made ready for zones */
+async function factsOf(context: ZonewrightContext, aws: AwsClients): Promise<Omit<ZoneFacts, 'imageId'>> {
+  const [accountId, hostedZone] = await Promise.all([
+    mustBeAccount(aws, context),
+    parentZoneOf(context, aws),
+  ]);
+  return {
+    accountId,
+    bucket: context.store.bucket,
+    storePrefix: '',
+    temporal: temporalFromMachines(context),
+    ...(hostedZone === undefined ? {} : { environmentHostedZoneId: hostedZone }),
+  };
+}
+
+/**
+ * Hosted zone of this account that delegates the environment's zones: its own, or that of the nearest domain above it
+ * where the environment has none. Undefined where others keep those records.
+ *
+ * @throws {InvalidInput} where it has one that the world does not see
+ */
+async function parentZoneOf(context: ZonewrightContext, aws: AwsClients): Promise<string | undefined> {
+  const { domain } = context.environment;
+  const own = await hostedZoneOf(aws, domain);
+  if (own !== undefined) {
+    const issues = await delegationIssues(aws, context);
+    if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);
+    return own;
+  }
+  const parent = await nearestServed(new DnsLookup(context.dns), domain, AbortSignal.timeout(5_000)).catch(
+    (error: unknown) => {
+      if (error instanceof ZonewrightError) return undefined;
+      throw error;
+    },
+  );
+  return parent === undefined || parent.name === domain
+    ? undefined
+    : hostedZoneOf(aws, parent.name, parent.nameServers);
+}

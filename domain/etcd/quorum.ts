@@ -156,7 +156,7 @@ function obstacles(members: readonly EtcdMember[], change: MembershipChange): st
 const votersOf = (members: readonly EtcdMember[]): EtcdMember[] =>
   members.filter(({ isLearner }) => !isLearner);
 
-export function quorumOf(voters: readonly Pick<EtcdMember, 'started' | 'healthy'>[]): Quorum {
+function quorumOf(voters: readonly Pick<EtcdMember, 'started' | 'healthy'>[]): Quorum {
   const healthy = voters.filter((member) => member.started && member.healthy).length;
   const needed = Math.floor(voters.length / 2) + 1;
   return {
@@ -181,3 +181,20 @@ const blame = (voters: readonly EtcdMember[]): string => {
 /** A member that has never started has no name, so it is known by its address. */
 const called = ({ id, name, peerUrls }: EtcdMember): string =>
   name === '' ? `the member ${id} at ${peerUrls.join(', ')}` : `member "${name}"`;
+
+/**
+ * Why a member cannot be away for a while, with its data; `undefined` when nobody misses it. The only voter can be: all wait for
+ * it then.
+ */
+export function missedWhileAway(members: readonly EtcdMember[], id: string): string | undefined {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const away = voters.find((member) => member.id === id);
+  if (away === undefined || voters.length === 1) return undefined;
+  const { kept, healthy, needed } = quorumOf(
+    voters.map((member) => (member === away ? { ...member, healthy: false } : member)),
+  );
+  if (kept) return undefined;
+  const silent = voters.filter((member) => member !== away && !member.healthy).map(({ name }) => name);
+  const because = silent.length === 0 ? '' : ` (${silent.join(', ')} not)`;
+  return `${healthy} of ${voters.length} voters would be healthy${because}, ${needed} needed`;
+}

@@ -1,9 +1,11 @@
+import { clashes, without, type Reach } from '../discovery/claims.ts';
 import { mountOf } from './attributes.ts';
 import { CREDENTIALS_TARGET, EXTRA_NAME, sidesOf } from './credentials.ts';
-import { secretsDisagree } from './secrets-agreement.ts';
+import { allSecrets, clientSecrets, type OAuth2Client } from './oauth2.ts';
+import { SECRETS_TARGET, type Secret } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
+import { workerPortIn } from './shape.ts';
 import { gateAddressProblem } from './strategy.ts';
-import { taken } from './taken.ts';
 import { unitPort } from './unit.ts';
 import { valueProblems } from './values.ts';
 
@@ -165,3 +167,103 @@ const credentials = ({ service_credentials: all, containers }: ServiceSpec): Dis
 
 const hidesCredentials = (target: string): boolean =>
   `${target}/`.startsWith(`${CREDENTIALS_TARGET}/`) || CREDENTIALS_TARGET.startsWith(`${target}/`);
+
+const SEEN_BY_UNITS = `nothing: units find their secrets in ${SECRETS_TARGET}`;
+
+interface Wanting {
+  readonly secrets?: readonly Secret[] | undefined;
+  readonly oauth2_clients?: readonly OAuth2Client[] | undefined;
+  readonly containers: readonly { readonly volumes: Readonly<Record<string, string>> }[];
+}
+
+/** What of a service's secrets cannot be right together with the rest of it, each with its place in that. */
+function secretsDisagree(spec: Wanting) {
+  const { secrets = [], oauth2_clients: clients = [], containers } = spec;
+  const names = allSecrets(spec).map(({ name }) => name);
+  if (names.length === 0) return [];
+  const volumes = containers.flatMap((one, at) =>
+    Object.entries(one.volumes).map(([source, target]) => ({
+      path: ['containers', at, 'volumes', source],
+      target: mountOf(target).mountPath,
+    })),
+  );
+  const places = [...volumes.map(({ target }) => target), CREDENTIALS_TARGET, SECRETS_TARGET];
+  const before = (at: number) => secrets.slice(0, at);
+  return [
+    ...clients.flatMap((one, at) =>
+      clientSecrets(one).some(({ name }) => names.indexOf(name) !== names.lastIndexOf(name))
+        ? [{ path: ['oauth2_clients', at, 'name'], message: 'a name that no other client or secret has' }]
+        : [],
+    ),
+    ...volumes
+      .filter(({ target }) => meet(target, SECRETS_TARGET))
+      .map(({ path }) => ({
+        path,
+        message: `another path: the service's secrets are seen in ${SECRETS_TARGET}`,
+      })),
+    ...secrets.flatMap(({ name, path = '' }, at) => [
+      ...(before(at).some((one) => one.name === name)
+        ? [{ path: ['secrets', at], message: 'a name that no other of the service has' }]
+        : []),
+      ...(path !== '' &&
+      [...places, ...before(at).flatMap((one) => one.path ?? [])].some((one) => meet(path, one))
+        ? [{ path: ['secrets', at, 'path'], message: 'another path: something else is seen there' }]
+        : []),
+      ...(path !== '' && containers.length === 0
+        ? [{ path: ['secrets', at, 'path'], message: SEEN_BY_UNITS }]
+        : []),
+    ]),
+  ];
+}
+
+const isWithin = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`);
+const meet = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
+
+// Names and ports that services of one file ask for and another of them has.
+
+/** Who comes first has it; a service's own name is its own wherever it stands. */
+export function taken(services: Readonly<Record<string, ServiceSpec>>) {
+  const held = new Map<string, Reach>(Object.keys(services).map((name) => [name, { publicNames: [] }]));
+  // By name or port. Comparing each service with all others would take quadratic time.
+  const holders = new Map<string | number, string>();
+  return Object.entries(services).flatMap(([service, spec]) => {
+    const { public_endpoints: all } = spec;
+    const published = all.find(({ scheme }) => scheme === 'tcp');
+    const workerPort = workerPortIn(spec);
+    const wanted = { publicNames: all.map(({ name }) => name), hostPort: published?.port, workerPort };
+    const rivals = [service, ...claimsOf(wanted)].flatMap((claim) => [
+      holders.get(claim) ?? '',
+      String(claim),
+    ]);
+    const lost = clashes(service, wanted, only(held, rivals));
+    const kept = without(wanted, lost);
+    held.set(service, kept);
+    for (const claim of claimsOf(kept)) if (!holders.has(claim)) holders.set(claim, service);
+    return lost.map(({ of, value, holder }) => ({
+      path: [service, ...(of === 'service' ? [] : placeOf(spec, of, value))],
+      message: `another ${of === 'service' ? 'name ' : ''}than ${holder}`,
+    }));
+  });
+}
+
+const claimsOf = ({ publicNames, hostPort, workerPort }: Reach): (string | number)[] =>
+  [...publicNames, hostPort, workerPort].filter((claim) => claim !== undefined);
+
+function only(held: ReadonlyMap<string, Reach>, names: readonly string[]): Map<string, Reach> {
+  const found = new Map<string, Reach>();
+  for (const name of names) {
+    const reach = held.get(name);
+    if (reach !== undefined) found.set(name, reach);
+  }
+  return found;
+}
+
+function placeOf(
+  { public_endpoints: all, containers }: ServiceSpec,
+  of: 'name' | 'port' | 'host_port',
+  value: unknown,
+): readonly (string | number)[] {
+  if (of === 'host_port') return ['containers', containers.findIndex((one) => one.host_port === value), of];
+  const at = all.findIndex((one) => one[of] === value && (of === 'name' || one.scheme === 'tcp'));
+  return ['public_endpoints', at, of];
+}

@@ -1,14 +1,15 @@
 /** What brings one service to its specification: new instances, or the ones that run with what is around them. */
 import { ZonewrightError } from '../errors.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
+import type { Placement } from '../resources/service-placement.ts';
+import { isSame } from '../same.ts';
 import { batchesOf } from './batches.ts';
+import { mustNotPassForMachines } from './deprecated.ts';
 import { changesText } from './difference.ts';
 import type { ServicesGround } from './ground.ts';
 import { instancesText } from './instances.ts';
 import { mustBeKnown } from './known-attributes.ts';
-import { isLegacyDefinition, isLegacyVersion, isUnchangedLegacy, LEGACY_WARNING } from './legacy.ts';
-import { nodesText, placeMore } from './placement.ts';
-import type { Placement } from '../resources/service-placement.ts';
+import { EVERYBODY, nodesText, placeMore } from './placement.ts';
 import { generationsOf, type Generation, type Running } from './record.ts';
 import {
   budgetOf,
@@ -18,14 +19,14 @@ import {
   placementOf,
   planRoll,
   rollText,
+  type RollOptions,
+  type RollPlan,
+  type RollRequest,
 } from './roll.ts';
-import type { RollOptions, RollPlan, RollRequest } from './roll.ts';
-import { isSame } from '../same.ts';
 import type { ServiceSpec } from './service.ts';
 import { shapeOf, versionOf, type HealthCheck, type ServiceDefinition } from './shape.ts';
-import { mustNotPassForMachines } from './deprecated.ts';
-import { CORRECTED_NOTE, hasCorrectedValues, valueLines } from './values.ts';
 import { countOfSome } from './strategy.ts';
+import { CORRECTED_NOTE, hasCorrectedValues, valueLines } from './values.ts';
 
 /** What somebody wants of one service. */
 export interface ServiceWish {
@@ -204,3 +205,55 @@ export function changeText(change: ServiceChange, specified: ServiceSpec | undef
     ...differences,
   ].join('\n');
 }
+
+/*
+ * Recognizes instances that release 0.1.0 started. It computed versions and definitions from fewer fields, so without this
+ * an unchanged `services.yml` would replace them all.
+ */
+
+/** True if 0.1.0 would have given this version to instances of this specification. */
+function isLegacyVersion({ version }: Pick<Generation, 'version'>, spec: ServiceSpec): boolean {
+  const { containers, args, ports, serving, port, health } = shapeOf(spec);
+  const shape = {
+    containers: containers.map(({ name, image, volumes }) => ({ name, image, volumes })),
+    args,
+    ports,
+    serving,
+    port,
+    health,
+  };
+  const { scheduling_group: group } = spec;
+  // Parsing turns the group "all" into no group; 0.1.0 hashed it like any other.
+  const shapes = group === undefined ? [shape, { ...shape, group: EVERYBODY }] : [{ ...shape, group }];
+  return shapes.some((one) => sha256Hex(canonicalJson(one)).slice(0, 12) === version);
+}
+
+/**
+ * True if 0.1.0 started these instances and `spec` asks for nothing new of them. It did not escape `$`.
+ *
+ * @param applied the specification that was applied last; it covers the fields that the old version leaves out
+ */
+const isUnchangedLegacy = (
+  running: Pick<Generation, 'version'>,
+  spec: ServiceSpec,
+  applied: ServiceSpec | undefined,
+): boolean =>
+  applied !== undefined &&
+  shapeOf(spec).escaped === undefined &&
+  isLegacyVersion(running, spec) &&
+  isSame(shapeOf(spec), shapeOf(applied));
+
+/** True if `stored` is what 0.1.0 wrote for `wanted`. Later releases list the ports of containers. */
+const isLegacyDefinition = (stored: ServiceDefinition | undefined, wanted: ServiceDefinition): boolean =>
+  stored !== undefined && stored.containers === undefined && isSame(routingOf(stored), routingOf(wanted));
+
+const routingOf = ({ scheme, hostPort, publicNames, port }: ServiceDefinition): readonly unknown[] => [
+  scheme,
+  hostPort ?? null,
+  publicNames,
+  port,
+];
+
+/** Shown in the plan that replaces such instances, because no difference between the specifications shows it. */
+const LEGACY_WARNING =
+  'note: release 0.1.0 started the old instances; the new ones run as "user" (never root), and volumes without ":rw" are read-only';

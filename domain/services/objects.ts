@@ -1,12 +1,11 @@
 import { NUMBER_LABEL, SERVE_PORT, SERVICE_LABEL, SERVING_GATE } from '../discovery/values.ts';
-import { affinityOf, HOST } from './affinity.ts';
-import { NOBODY, OWN_VARIABLES } from './attributes.ts';
+import { placedLabel } from '../zone/node-labels.ts';
+import { mountOf, NOBODY, OWN_VARIABLES } from './attributes.ts';
 import { escapeDollars } from './expansion.ts';
 import { givenByNode } from './given.ts';
 import type { Generation } from './record.ts';
 import type { HealthCheck, ServiceShape } from './shape.ts';
 import { UNIT_LABEL, UNIT_USER } from './unit.ts';
-import { volumesOf } from './volumes.ts';
 
 /** What the objects of services bear beside what agents look at. */
 export const GENERATION_LABEL = 'zonewright.dev/generation';
@@ -178,3 +177,79 @@ export const disruptionBudget = (service: string, minAvailable: number) =>
       unhealthyPodEvictionPolicy: 'AlwaysAllow',
     },
   }) as const;
+
+// Which nodes take an instance, as the scheduler is told.
+
+const HOST = 'kubernetes.io/hostname';
+
+/**
+ * The nodes that its placement names; pods that run when that changes stay until they are replaced. Where no two may share
+ * one, those of the generation before may still be beside it until they stop.
+ *
+ * @param matchLabels of its generation
+ */
+const affinityOf = (
+  service: string,
+  matchLabels: Readonly<Record<string, string>>,
+  { onePerNode }: Pick<ServiceShape, 'onePerNode'>,
+) => ({
+  nodeAffinity: {
+    requiredDuringSchedulingIgnoredDuringExecution: {
+      nodeSelectorTerms: [{ matchExpressions: [{ key: placedLabel(service), operator: 'Exists' }] }],
+    },
+  },
+  ...(onePerNode
+    ? {
+        podAntiAffinity: {
+          requiredDuringSchedulingIgnoredDuringExecution: [
+            { topologyKey: HOST, labelSelector: { matchLabels } },
+          ],
+        },
+      }
+    : {}),
+});
+
+type Mounting = Pick<ServiceShape['containers'][number], 'volumes' | 'user'>;
+
+/** Where the folders are seen while they change hands. */
+const SEEN = '/volumes';
+const GIVE = `give() {
+  [ "$(stat -c %u "$1")" != 0 ] || [ -n "$(ls -A "$1" | grep -vx lost+found)" ] || chown "$2:$2" "$1"
+}`;
+
+/** Paths of the machine in a pod, in an order of their own: a plan is the same however its file was written, or kept meanwhile. */
+function volumesOf(containers: readonly Mounting[]) {
+  const paths = [...new Set(containers.flatMap(({ volumes }) => Object.keys(volumes)))].toSorted();
+  const nameOf = (path: string) => `path-${paths.indexOf(path)}`;
+  const writers = paths.flatMap((path) => {
+    const first = containers.find(({ volumes: { [path]: to } }) => to !== undefined && !mountOf(to).readOnly);
+    return first === undefined ? [] : [{ name: nameOf(path), user: first.user }];
+  });
+  return {
+    volumes: paths.map((path) => ({ name: nameOf(path), hostPath: { path } })),
+    mountsOf: ({ volumes }: Mounting) =>
+      paths.flatMap((path) => {
+        const target = volumes[path];
+        return target === undefined ? [] : [{ name: nameOf(path), ...mountOf(target) }];
+      }),
+    initContainers: writers.length === 0 ? [] : [giving(writers)],
+  };
+}
+
+/** The machine makes a folder that is not there, as root's: an empty one is given to the user who shall write there, any other stays whose it is. */
+const giving = (writers: readonly { readonly name: string; readonly user: number }[]) => ({
+  name: 'volumes',
+  image: 'zonewright.dev/busybox:1',
+  imagePullPolicy: 'IfNotPresent',
+  securityContext: {
+    ...{ runAsNonRoot: false, runAsUser: 0, runAsGroup: 0 },
+    ...{ allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'], add: ['CHOWN'] } },
+  },
+  terminationMessagePolicy: 'FallbackToLogsOnError',
+  args: [
+    '/bin/sh',
+    '-ec',
+    [GIVE, ...writers.map(({ name, user }) => `give ${SEEN}/${name} ${user}`)].join('\n'),
+  ],
+  volumeMounts: writers.map(({ name }) => ({ name, mountPath: `${SEEN}/${name}` })),
+});

@@ -1,21 +1,21 @@
 import { z } from 'zod';
+import { InvalidInput } from '../errors.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
+import type { Placement } from '../resources/service-placement.ts';
+import { isWithin } from '../zone/host-paths.ts';
+import type { ImageRules } from '../zone/image-rules.ts';
+import { mountOf } from './attributes.ts';
 import { conductOf, conductText, mustBeMeasured, type Conduct } from './conduct.ts';
 import { credentialText } from './credentials.ts';
 import { mustNeedNone } from './given.ts';
-import { statefulSet } from './objects.ts';
-import type { ImageRules } from '../zone/image-rules.ts';
-import { mustMountAllowedPaths } from './host-volumes.ts';
-import { mustBeAllowed } from './images.ts';
 import { instancesText } from './instances.ts';
-import { mustHaveWorkers } from './enough-workers.ts';
+import { secretLines } from './oauth2.ts';
+import { statefulSet } from './objects.ts';
 import { eligibleWorkers, nodesText, placeService, wasAt, type WorkerNode } from './placement.ts';
-import type { Placement } from '../resources/service-placement.ts';
 import { generationsOf, type Generation } from './record.ts';
 import { mustHaveVersions } from './secret-versions.ts';
-import { secretLines } from './oauth2.ts';
-import { definitionOf, shapeOf, versionOf, type ServiceDefinition, type ServiceShape } from './shape.ts';
 import type { ServiceSpec } from './service.ts';
+import { definitionOf, shapeOf, versionOf, type ServiceDefinition, type ServiceShape } from './shape.ts';
 import { countOfSome, DAY_SECONDS, someInstances } from './strategy.ts';
 
 /** What is said of a roll when it is started; the rest is as the service's own strategy has it. */
@@ -183,4 +183,69 @@ export function rollText(plan: RollPlan): string {
     `  evictions  leave ${budget.after} announced${budget.after < next.count ? '' : ': draining a node will ask; min_available lets some go'}`,
     `  drain      ${drainSeconds} s, soak ${soakSeconds} s`,
   ].join('\n');
+}
+
+/** @throws {InvalidInput} where nobody may run a service, or too few, since no two instances may share a node */
+function mustHaveWorkers(
+  service: string,
+  { scheduling_group: group, num_instances: value, one_per_node: isAlone }: ServiceSpec,
+  workers: readonly WorkerNode[],
+  count: number,
+): void {
+  const most = eligibleWorkers(workers, group).length;
+  const path = `${service}.${most === 0 && group !== undefined ? 'scheduling_group' : 'num_instances'}`;
+  const refuse = (given: unknown, expected: string): never => {
+    throw new InvalidInput(`service "${service}"`, [{ path, value: given, expected }]);
+  };
+  if (most > 0 && isAlone && count > most)
+    refuse(value, `at most ${most}, the workers that it may run on: it has one_per_node`);
+  if (most > 0) return;
+  if (group === undefined) refuse(value, 'a zone with workers');
+  const groups = [...new Set(workers.flatMap((worker) => worker.groups))].toSorted();
+  const known = groups.length > 0 ? `one of ${groups.join(', ')}` : '"workers[].groups" of the zone file';
+  refuse(group, `a group that has workers: ${known}`);
+}
+
+// Which paths of a worker node containers may mount.
+
+/** Readable in every zone: programs, libraries, and the folders that exist for services. */
+const READABLE = ['/srv', '/mnt', '/usr/bin', '/usr/lib', '/usr/lib64', '/usr/local', '/usr/share'];
+/** Writable in every zone. Root runs or reads what is anywhere else. */
+const WRITABLE = ['/srv', '/mnt'];
+
+/**
+ * @param hostVolumes further folders that the zone's file opens, for reading and writing
+ * @throws {InvalidInput} naming each volume that the zone does not allow, and the setting that would
+ */
+function mustMountAllowedPaths(
+  service: string,
+  { containers }: ServiceSpec,
+  hostVolumes: readonly string[] = [],
+): void {
+  const issues = containers.flatMap(({ volumes }, index) =>
+    Object.entries(volumes).flatMap(([source, target]) => {
+      const { readOnly } = mountOf(target);
+      const allowed = [...(readOnly ? READABLE : WRITABLE), ...hostVolumes];
+      if (isWithin(source, allowed)) return [];
+      const expected = `a path in ${allowed.join(', ')}${readOnly ? '' : ' for ":rw"'}; "hostVolumes" in the zone's file allows others`;
+      return [{ path: `${service}.containers[${index}].volumes`, value: source, expected }];
+    }),
+  );
+  if (issues.length > 0) throw new InvalidInput(`service "${service}"`, issues);
+}
+
+/** @throws {InvalidInput} naming each image that the zone does not run */
+function mustBeAllowed(service: string, { containers }: ServiceSpec, rules: ImageRules | undefined): void {
+  const { from, digests = false } = rules ?? {};
+  const issues = containers.flatMap(({ image }, at) => {
+    const expected = [
+      ...(from === undefined || from.some((start) => image.startsWith(start))
+        ? []
+        : [`one from ${from.join(', ')}`]),
+      ...(digests && !image.includes('@') ? ['one with its digest: "…@sha256:…"'] : []),
+    ];
+    const path = `${service}.containers[${at}].image`;
+    return expected.length === 0 ? [] : [{ path, value: image, expected: expected.join(', ') }];
+  });
+  if (issues.length > 0) throw new InvalidInput(`service "${service}"`, issues);
 }

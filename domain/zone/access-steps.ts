@@ -1,18 +1,18 @@
 import { ecrRegistry, PULLING } from '../ecr.ts';
 import { backupsPrefix } from '../etcd/backup.ts';
+import { HOST_ID, hostKeys } from '../hosts.ts';
 import { fenceKey } from '../keeper/fence.ts';
+import { machineKeys } from '../machine-config.ts';
 import { partitionOf } from '../partitions.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY, SERVICES_AUTHORITY } from '../pki/authorities.ts';
 import { ROLES, type MachineRole } from '../pki/facts.ts';
-import { output, type PlannedStep, type StepName } from '../plan.ts';
+import { output, type Output, type Planned, type PlannedStep, type StepName } from '../plan.ts';
 import type { PlanOf } from '../resources/index.ts';
 import { storeKeys } from '../store-keys.ts';
-import { dnsChallenges } from './dns-challenges.ts';
+import { cloudStatements } from './cloud-roles.ts';
 import { httpsFolder } from './https.ts';
 import { renderedKey } from './initial-resources.ts';
 import type { ZoneLayout } from './layout.ts';
-import { cloudStatements } from './cloud-roles.ts';
-import { relayAccess, type Statements } from './relay-access.ts';
 
 export const roleStep = (role: MachineRole): StepName<'role'> => `access/role-${role}`;
 export const profileStep = (role: MachineRole): StepName<'instance-profile'> =>
@@ -191,3 +191,42 @@ export const authoritySteps = (layout: ZoneLayout): PlannedStep[] =>
       zone: layout.domain,
     },
   }));
+
+/** Which hosted zone it is, a border asks Route 53; there it writes what an authority looks for, and nothing else. */
+function dnsChallenges({ spec, domain }: ZoneLayout): PlanOf<'role'>['statements'] {
+  const arn = (what: string) => `arn:${partitionOf(spec.region)}:route53:::${what}/*`;
+  const names = [...new Set([domain, spec.https?.domain ?? domain])].map((one) => `_acme-challenge.${one}`);
+  const change = 'route53:ChangeResourceRecordSets';
+  return [
+    { Effect: 'Allow', Action: ['route53:ListHostedZonesByName'], Resource: ['*'] },
+    { Effect: 'Allow', Action: ['route53:GetChange'], Resource: [arn('change')] },
+    { Effect: 'Allow', Action: ['route53:ListResourceRecordSets'], Resource: [arn('hostedzone')] },
+    {
+      ...{ Effect: 'Allow', Action: [change], Resource: [arn('hostedzone')] },
+      Condition: {
+        'ForAllValues:StringEquals': {
+          [`${change}RecordTypes`]: ['TXT'],
+          [`${change}NormalizedRecordNames`]: names,
+        },
+      },
+    },
+  ];
+}
+
+export type Statements = Extract<Planned<PlanOf<'role'>>['statements'], readonly unknown[]>;
+
+/** A border reads invitations and cannot write one; it reaches the prefixes of its zone's hosts, and that of no instance. */
+function relayAccess({ spec, facts, zone }: ZoneLayout, workerRoleId: Output<string>): Statements {
+  if (spec.hosts === undefined) return [];
+  const arn = (key: string) => `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${key}`;
+  const anyHost = HOST_ID.prefix + '?'.repeat(HOST_ID.digits);
+  const { invitation, claim } = hostKeys(zone, anyHost);
+  const prefixes = {
+    ...workerRoleId,
+    format: arn(`${machineKeys(`{}:${anyHost}`, facts.storePrefix).prefix}*`),
+  };
+  return [
+    { Effect: 'Allow', Action: ['s3:GetObject'], Resource: [arn(invitation)] },
+    { Effect: 'Allow', Action: ['s3:GetObject', 's3:PutObject'], Resource: [arn(claim), prefixes] },
+  ];
+}

@@ -1,9 +1,8 @@
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import { resources, type Kind } from '../resources/index.ts';
 import { roleStep } from './access-steps.ts';
-import { goesAlong } from './goes-along.ts';
 import { httpsFolder } from './https.ts';
-import type { ManifestEntry, ZoneManifest } from './manifest.ts';
+import { goesAlong, type ManifestEntry, type ZoneManifest } from './manifest.ts';
 
 export interface DestroyStep extends ManifestEntry {
   /** As a person reads it while it runs: "deleting VPC vpc-0a1b2c". */

@@ -1,16 +1,17 @@
-import { ZonewrightError } from '../errors.ts';
+import { InvalidInput, ZonewrightError } from '../errors.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
-import type { MachineRole } from '../pki/facts.ts';
-import { dependenciesOf, type PlannedStep } from '../plan.ts';
-import { asHost, mustTakeHost } from './host-steps.ts';
 import type { Host } from '../hosts.ts';
-import { poolFor, slotFor } from './join-slot.ts';
+import { machineKeys } from '../machine-config.ts';
+import { contains, parseCidr } from '../network/cidr.ts';
+import type { MachineRole } from '../pki/facts.ts';
+import { dependenciesOf, output, type PlannedStep } from '../plan.ts';
+import { roleStep } from './access-steps.ts';
 import { joiningConfig, withMembers } from './director-steps.ts';
-import { layOutMachines, placeHost, placeMachine, type MachinePlan, type ZoneLayout } from './layout.ts';
+import { poolFor, slotFor } from './join-slot.ts';
 import { succeedingLabels } from './label.ts';
-import { machineSteps, type UserDataOf } from './machine-steps.ts';
+import { layOutMachines, placeHost, placeMachine, type MachinePlan, type ZoneLayout } from './layout.ts';
 import { machineFolder, machineNamed } from './machine-names.ts';
-import { borderAddressSteps } from './network-steps.ts';
+import { machineSteps, type UserDataOf } from './machine-steps.ts';
 import {
   aboutZone,
   mustBeActive,
@@ -19,8 +20,9 @@ import {
   type ZoneAbout,
   type ZoneManifest,
 } from './manifest.ts';
-import { tagged } from './tagged-steps.ts';
+import { borderAddressSteps, ROUTE_TABLES, routeTableStep } from './network-steps.ts';
 import { withNode } from './node-step.ts';
+import { tagged } from './tagged-steps.ts';
 import { usedBy } from './used-by.ts';
 
 /** Roles that a machine can join an existing zone in. */
@@ -145,3 +147,56 @@ const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly P
   ...borderAddressSteps({ ...layout, machines: [machine] }),
   ...steps,
 ];
+
+// What a zone has for hosts that are not EC2's.
+
+/** The steps of a worker for a host: an invitation in the place of its instance, and routes by its gateway. */
+function asHost(
+  layout: ZoneLayout,
+  { name, host }: MachinePlan,
+  steps: readonly PlannedStep[],
+): readonly PlannedStep[] {
+  if (host === undefined) return steps;
+  const { via, ...invited } = host;
+  const common = { name: `${layout.domain}-${name}`, role: 'worker' };
+  const target = via.startsWith('tgw-')
+    ? { transitGatewayId: via }
+    : via.startsWith('vgw-')
+      ? { vpnGatewayId: via }
+      : { networkInterfaceId: via };
+  const routes = ROUTE_TABLES.map((table): PlannedStep => ({
+    ...{ ...common, step: `machines/${name}/route-${table}`, kind: 'route' },
+    summary: `routing ${host.address} to ${via} in route table ${table}`,
+    plan: { routeTableId: output(routeTableStep(table)), destination: `${host.address}/32`, target },
+  }));
+  const prefix = {
+    ...output(roleStep('worker')),
+    format: machineKeys(`{}:${host.id}`, layout.facts.storePrefix).prefix,
+  };
+  const changed = (step: PlannedStep): PlannedStep => {
+    if (step.kind === 'route') return { ...step, plan: { ...step.plan, target } };
+    if (step.kind !== 'instance') return step;
+    return {
+      ...{ ...common, step: String(step.step), kind: 'host' },
+      summary: `waiting for the host at ${host.address} to come with its token`,
+      plan: { ...invited, zone: layout.zone, prefix },
+      after: routes.map((route) => route.step),
+    };
+  };
+  return [...routes, ...steps.map(changed)];
+}
+
+/** @throws {ZonewrightError} `Conflict` for a zone that takes no hosts; `InvalidInput` for an address that is not free for one */
+function mustTakeHost({ zone, spec: { hosts }, made }: ZoneManifest, role: string, { address }: Host): void {
+  if (hosts === undefined || role !== 'worker')
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot join a host to zone "${zone}": expected a worker, and a zone that was created with "hosts"`,
+    );
+  const refuse = (expected: string) =>
+    new InvalidInput('the host', [{ path: 'address', value: address, expected }]);
+  if (!contains(parseCidr(hosts.cidr), parseCidr(`${address}/32`)))
+    throw refuse(`one of ${hosts.cidr}, which is "hosts.cidr" of ${zone}`);
+  const other = made.find(({ kind, ref }) => kind === 'route' && ref?.id.endsWith(`/${address}/32`));
+  if (other !== undefined) throw refuse(`another than that of ${other.step.split('/')[1]}`);
+}

@@ -1,5 +1,5 @@
 /** Records of an environment that say where its names lead, as Route 53 has them and as they are planned. */
-import { plainName } from '../dns-names.ts';
+import { plainName } from '../dns.ts';
 import { ZonewrightError } from '../errors.ts';
 import type { PlanOf } from '../resources/index.ts';
 

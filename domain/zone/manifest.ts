@@ -1,13 +1,12 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../errors.ts';
 import { dependenciesOf } from '../plan.ts';
-import { kinds } from '../resources/index.ts';
+import { kinds, ZONE_KINDS, type Kind } from '../resources/index.ts';
 import { ownerSchema } from '../resources/resource.ts';
+import { storedFormat } from '../stored.ts';
 import { zoneFactsSchema, type ZoneFacts } from './facts.ts';
-import { goesAlong } from './goes-along.ts';
 import type { ZonePlan } from './plan.ts';
 import { existingZoneSpecSchema, type ZoneSpec } from './spec.ts';
-import { storedFormat } from '../stored.ts';
 
 /**
  * One thing that a zone is made of, and who made it: enough to describe and to unmake it without the plan. It is written
@@ -201,3 +200,10 @@ export function withState(manifest: ZoneManifest, state: ZoneState, at: string):
     state,
   };
 }
+
+/**
+ * Whether a part needs no call of its own when all of its zone is destroyed. A route goes with its table, the private names of a
+ * machine with their hosted zone, and what only a machine of the zone could undo with the machines, which may be dead already.
+ */
+export const goesAlong = ({ kind, step }: { readonly kind: Kind; readonly step: string }): boolean =>
+  kind === 'route' || (ZONE_KINDS as readonly Kind[]).includes(kind) || /^machines\/[^/]+\/names$/.test(step);

@@ -1,23 +1,21 @@
 import { canonicalJson, sha256Hex } from '../hash.ts';
-import { mustFit, type PlannedStep } from '../plan.ts';
+import { mustFit, type PlannedStep, type StepName } from '../plan.ts';
 import { accessSteps, authoritySteps } from './access-steps.ts';
 import type { ZoneAddresses } from './addresses.ts';
-import { dnsSteps } from './dns-steps.ts';
+import { balancerSteps } from './balancers.ts';
+import { etcdEndpoints } from './configuration.ts';
+import { delegates, DELEGATION, dnsSteps, HOSTED_ZONE, namingSteps } from './dns-steps.ts';
 import type { ZoneFacts } from './facts.ts';
-import { zoneGates, type ZoneGate } from './gates.ts';
 import type { RenderedResources } from './initial-resources.ts';
-import { layOut, type MachinePlan } from './layout.ts';
-import { machineSteps, type UserDataOf } from './machine-steps.ts';
-import { networkSteps } from './network-steps.ts';
+import { apiEndpoint, layOut, machinesOf, type MachinePlan, type ZoneLayout } from './layout.ts';
+import { admissionStep, instanceStep, machineSteps, type UserDataOf } from './machine-steps.ts';
+import { borderAddress, networkSteps } from './network-steps.ts';
 import { securityGroupSteps } from './security-groups.ts';
 import type { ZoneSpec } from './spec.ts';
 import { tagged } from './tagged-steps.ts';
-import { balancerSteps } from './balancers.ts';
-import { withJoins } from './waves.ts';
+import { joinsLater, withJoins } from './waves.ts';
 
 export { zoneFactsSchema, type ZoneFacts } from './facts.ts';
-export type { DelegationGate, HealthGate, ZoneGate } from './gates.ts';
-export type { MachinePlan } from './layout.ts';
 export { admissionStep, certificatesStep, instanceStep, type UserDataOf } from './machine-steps.ts';
 
 /** Everything that a zone is made of, decided before anything is made. Plain JSON. */
@@ -82,4 +80,56 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: UserDataO
 export function planText(plan: ZonePlan): string {
   const { hash: _, ...rest } = plan;
   return canonicalJson(rest);
+}
+
+/** A wait for the world outside: the zone's name must resolve before anything boots in it. */
+export interface DelegationGate {
+  readonly gate: 'delegation';
+  readonly domain: string;
+  /** Domain whose zone must hold the NS records. */
+  readonly parent: string;
+  /** Step whose `nameServers` they must name. */
+  readonly nameServersOf: StepName<'hosted-zone'>;
+  /** True when a person must add them. */
+  readonly byHand: boolean;
+  readonly after: readonly string[];
+}
+
+/** A look at the whole: the zone is not done before it answers. */
+export interface HealthGate {
+  readonly gate: 'health';
+  readonly etcdEndpoints: readonly string[];
+  readonly apiEndpoint: string;
+  /** Steps whose instances must be Ready nodes. */
+  readonly nodes: readonly StepName<'instance'>[];
+  /** Steps whose addresses must be what the public names say, by name. */
+  readonly publicNames: Readonly<Record<string, StepName<'elastic-ip'>>>;
+  readonly after: readonly string[];
+}
+
+export type ZoneGate = DelegationGate | HealthGate;
+
+function zoneGates(layout: ZoneLayout): ZoneGate[] {
+  const { domain, spec } = layout;
+  const workers = machinesOf(layout, 'worker').filter((worker) => !joinsLater(worker));
+  return [
+    {
+      gate: 'delegation',
+      domain,
+      parent: spec.environment.domain,
+      nameServersOf: HOSTED_ZONE,
+      byHand: !delegates(layout),
+      after: delegates(layout) ? [DELEGATION] : [HOSTED_ZONE],
+    },
+    {
+      gate: 'health',
+      etcdEndpoints: etcdEndpoints(layout),
+      apiEndpoint: apiEndpoint(layout),
+      nodes: workers.map(({ name }) => instanceStep(name)),
+      publicNames: Object.fromEntries(
+        machinesOf(layout, 'border').map(({ name, slot }) => [`${name}.${domain}`, borderAddress(slot)]),
+      ),
+      after: [...workers.map(({ name }) => admissionStep(name)), ...namingSteps(layout)],
+    },
+  ];
 }

@@ -1,12 +1,13 @@
 import { costsText, type Costs } from '../costs.ts';
-import { resources, type Kind } from '../resources/index.ts';
-import type { PlannedStep } from '../plan.ts';
+import { outputsUsed, resolveOutputs, type PlannedStep } from '../plan.ts';
+import { resources, type Kind, type PlanOf } from '../resources/index.ts';
+import { ruleLines } from './amend.ts';
 import { kindsText } from './initial-resources.ts';
+import { labelsText, succeedingLabels } from './label.ts';
 import { selfReplaceText } from './machine-fields.ts';
 import { manifestKey } from './manifest.ts';
 import { namingLines, type Naming } from './naming.ts';
 import type { MachinePlan, ZoneGate, ZonePlan } from './plan.ts';
-import { labelLines, portLines, roleLines } from './touches.ts';
 import { COMPONENT_VERSIONS } from './versions.ts';
 
 const GROUPS = {
@@ -121,4 +122,49 @@ function columns(rows: readonly (readonly string[])[]): string[] {
   return rows.map((row) =>
     `  ${row.map((cell, at) => cell.padEnd(widths[at] ?? cell.length)).join('  ')}`.trimEnd(),
   );
+}
+
+// What somebody who approves a plan is answerable for beside its parts: ports, roles, labels, tags. A line each.
+
+/** Who may come in, group by group. */
+export function portLines({ steps }: ZonePlan): string[] {
+  const named = ({ plan }: PlannedStep) =>
+    resolveOutputs(
+      plan,
+      new Map(
+        outputsUsed(plan).map(({ $from }) => [
+          $from,
+          { id: `${steps.find(({ step }) => step === $from)?.role}s` },
+        ]),
+      ),
+    );
+  return steps
+    .filter(({ kind }) => kind === 'security-group-rules')
+    .flatMap((step) =>
+      ruleLines(named(step)).flatMap((line) =>
+        line.startsWith('in ') ? [`${step.role}: ${line.slice(3)}`] : [],
+      ),
+    );
+}
+
+/** What machines may do in AWS, service by service; on what is in the plan as JSON. */
+const roleLines = ({ steps }: ZonePlan): string[] =>
+  steps.flatMap(({ kind, role, plan }) => {
+    const actions =
+      kind === 'role' ? (plan as PlanOf<'role'>).statements.flatMap(({ Action }) => Action) : [];
+    const services = Map.groupBy(new Set(actions), (action) => action.split(':')[0]);
+    return [...services].map(
+      ([service, own]) => `${role}: ${service} ${own.map((action) => action.split(':')[1]).join(', ')}`,
+    );
+  });
+
+/** Those that people have given. */
+export function labelLines({ machines, steps }: ZonePlan): string[] {
+  const labelled = Map.groupBy(machines, ({ labels = {} }) => labelsText(succeedingLabels(labels)));
+  labelled.delete('');
+  const tags = steps.find(({ kind }) => kind === 'vpc')?.tags;
+  return [
+    ...[...labelled].map(([labels, own]) => `${own.map(({ name }) => name).join(', ')}: ${labels}`),
+    ...(tags === undefined ? [] : [`in AWS: ${labelsText(tags)}`]),
+  ];
 }

@@ -1,4 +1,4 @@
-import { plainName } from '../dns-names.ts';
+import { plainName } from '../dns.ts';
 import { InvalidInput, ZonewrightError } from '../errors.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { PlannedStep } from '../plan.ts';

@@ -1,12 +1,26 @@
-import type { PlannedStep } from '../plan.ts';
-import type { MachineRole } from '../pki/facts.ts';
-import { ROLES } from '../pki/facts.ts';
-import type { ZoneLayout } from './layout.ts';
-import { logs, monitored } from './monitoring-rules.ts';
-import { apiFromOutside, API_PORT as API, balancedIn, balancerRules } from './balancers.ts';
-import { groupSteps, withHosts } from './group-steps.ts';
-import { everything, group, names, type Peer, type Rule, type Rules, tcp, udp, WORLD } from './rules.ts';
 import { RELAY } from '../machines/host-relay.ts';
+import { LOGS_PORT } from '../machines/kept-logs.ts';
+import { MONITORED_PORTS } from '../machines/monitoring.ts';
+import { ROLES, type MachineRole } from '../pki/facts.ts';
+import { output, type PlannedStep } from '../plan.ts';
+import { isSame } from '../same.ts';
+import { API_PORT as API, apiFromOutside, balancedIn, balancerRules } from './balancers.ts';
+import type { ZoneLayout } from './layout.ts';
+import { VPC } from './network-steps.ts';
+import {
+  everything,
+  group,
+  names,
+  rulesStep,
+  securityGroupStep,
+  tcp,
+  udp,
+  WORLD,
+  type Grouped,
+  type Peer,
+  type Rule,
+  type Rules,
+} from './rules.ts';
 
 const ETCD_CLIENT = 2379;
 const ETCD_PEER = 2380;
@@ -138,3 +152,50 @@ function workerRules(layout: ZoneLayout): Rules {
     ],
   };
 }
+
+/** Groups refer to each other, so their rules come after all. */
+function groupSteps({ domain }: ZoneLayout, role: Grouped, rules: Rules): PlannedStep[] {
+  const name = `${domain}-${role}`;
+  return [
+    {
+      ...{ step: securityGroupStep(role), kind: 'security-group', name, role },
+      summary: `creating security group ${role}`,
+      plan: { vpcId: output(VPC), groupName: name, description: `Machines of role ${role} of ${domain}` },
+    },
+    {
+      ...{ step: rulesStep(role), kind: 'security-group-rules', name, role },
+      summary: `setting the rules of security group ${role}`,
+      plan: { groupId: output(securityGroupStep(role)), ...rules },
+    },
+  ];
+}
+
+/** Hosts that are not EC2's are in no group: what holds for workers holds for their range. */
+function withHosts({ spec: { hosts } }: ZoneLayout, { ingress, egress }: Rules): Rules {
+  if (hosts === undefined) return { ingress, egress };
+  // EC2 refuses a rule twice, whatever it is said to be for.
+  const isAmong = (rules: readonly Rule[], rule: Rule) =>
+    rules.some((one) => isSame({ ...one, description: rule.description }, rule));
+  const widened = (rules: readonly Rule[]) => [
+    ...rules,
+    ...rules
+      .filter(({ peer }) => isSame(peer, group('worker')))
+      .map((rule) => ({ ...rule, peer: { cidr: hosts.cidr } }))
+      .filter((rule) => !isAmong(rules, rule)),
+  ];
+  return { ingress: widened(ingress), egress: widened(egress) };
+}
+
+// Ways that a zone needs which is monitored, and no other has.
+
+/** What Prometheus asks of machines of a role, from the border. */
+const monitored = ({ spec }: ZoneLayout, role: 'director' | 'worker', peer: Peer): Rule[] => {
+  if (spec.monitoring !== true) return [];
+  const { machine, etcd, discovery } = MONITORED_PORTS;
+  const ports = role === 'director' ? [machine, etcd, discovery] : [machine];
+  return ports.map((port) => tcp(port, peer, 'metrics'));
+};
+
+/** What machines send to the border. */
+const logs = ({ spec }: ZoneLayout, peer: Peer): Rule[] =>
+  spec.monitoring === true ? [tcp(LOGS_PORT, peer, 'journals')] : [];

@@ -1,13 +1,10 @@
 import { z } from 'zod';
-import { httpsSchema } from './https.ts';
-import { imageRules } from './image-rules.ts';
+import { hostsSchema } from '../hosts.ts';
+import { overlaps, parseCidr } from '../network/cidr.ts';
 import { EVEN_IF_WRONG, wrongKeys } from '../parse.ts';
 import { REGION } from '../partitions.ts';
-import { hostPath } from './host-paths.ts';
-import { AVAILABILITY_ZONES, ENVIRONMENTS } from './addresses.ts';
 import { aclSchema } from './acl.ts';
-import { alertsSchema } from './alerts.ts';
-import { disagreements } from './agreement.ts';
+import { AVAILABILITY_ZONES, ENVIRONMENTS, nodePodRanges, slotsOf, zoneCidr } from './addresses.ts';
 import {
   domainName,
   kubernetesVersion,
@@ -20,12 +17,33 @@ import {
   text,
   wholeNumber,
 } from './fields.ts';
+import { hostPath } from './host-paths.ts';
+import { httpsSchema } from './https.ts';
+import { imageRules } from './image-rules.ts';
 import { resourcesSchema } from './initial-resources.ts';
 import { api, border, director, selfReplace, workers } from './machine-fields.ts';
 import { signInSchema } from './sign-in.ts';
 import { tagsSchema } from './tags.ts';
-import { hostsSchema } from '../hosts.ts';
 import { zoneName, zoneNumber } from './zone-names.ts';
+
+/** As the rules of the zone's Prometheus have it. */
+const severity = z.enum(['page', 'ticket'], { error: '"page" or "ticket"' });
+
+/** `alerts` of a zone's file. */
+const alertsSchema = z
+  .array(
+    z.strictObject({
+      webhook: z.url({ protocol: /^https?$/, error: 'an http or https URL' }).meta({
+        description:
+          'Where Alertmanager sends what fires and what is over. Everybody who may see the machines of the zone can read it.',
+      }),
+      severity: severity.optional().meta({ description: 'Only alerts of this one; all without it.' }),
+    }),
+    { error: 'a list of receivers, e.g. "- { webhook: https://alerts.example.com/ }"' },
+  )
+  .max(20)
+  .optional()
+  .meta({ description: 'Who is told of the alerts of a zone with "monitoring"; nobody without it.' });
 
 const environment = z.strictObject({
   /** As people call it; what tells environments apart is their domain. */
@@ -164,3 +182,113 @@ export { zoneName };
 /** `zone03.prod.example.com` */
 export const zoneDomain = (spec: Pick<ZoneSpec, 'environment' | 'zone'>): string =>
   `${zoneName(spec.zone)}.${spec.environment.domain}`;
+
+/** The fields of a zone's specification that must agree with each other. */
+interface Fields {
+  readonly environment: { readonly index: number };
+  readonly zone: number;
+  readonly network: { readonly cidr?: string | undefined };
+  readonly region: string;
+  readonly availabilityZones: readonly string[];
+  readonly kubernetes: { readonly podCidr: string; readonly serviceCidr: string };
+  readonly workers: readonly { readonly count: number }[];
+  readonly border: { readonly publicPorts: readonly number[] };
+  readonly hosts?: { readonly cidr: string } | undefined;
+  readonly https?: object | undefined;
+  readonly signIn?: object | undefined;
+  readonly monitoring?: boolean | undefined;
+  readonly alerts?: readonly unknown[] | undefined;
+}
+
+export interface Disagreement {
+  readonly path: readonly PropertyKey[];
+  /** What was expected. */
+  readonly message: string;
+}
+
+/** What must agree, and the fields that it is about. */
+const RULES: readonly (readonly [
+  needs: readonly (keyof Fields)[],
+  find: (fields: Fields) => Disagreement[],
+])[] = [
+  [['region', 'availabilityZones'], availabilityZoneProblems],
+  [['environment', 'zone', 'network', 'kubernetes'], rangeProblems],
+  [['workers', 'network', 'kubernetes'], workerProblems],
+  [['environment', 'zone', 'network', 'kubernetes', 'hosts'], hostProblems],
+  [['border', 'https'], httpsProblems],
+  [['https', 'signIn'], signInProblems],
+  [['monitoring', 'alerts'], alertsProblems],
+];
+
+/** What is wrong between fields, as far as each is right by itself: `wrong` has the others. */
+const disagreements = (fields: Fields, wrong: ReadonlySet<PropertyKey>): Disagreement[] =>
+  RULES.filter(([needs]) => !needs.some((field) => wrong.has(field))).flatMap(([, find]) => find(fields));
+
+function availabilityZoneProblems({ region, availabilityZones }: Fields): Disagreement[] {
+  return availabilityZones.flatMap((name, at) => {
+    const path = ['availabilityZones', at];
+    if (!new RegExp(`^${region}[a-z]$`).test(name)) {
+      return [{ path, message: `an availability zone of ${region}: ${region}a, ${region}b, …` }];
+    }
+    return availabilityZones.indexOf(name) === at ? [] : [{ path, message: 'three different ones' }];
+  });
+}
+
+function rangeProblems({ environment, zone, network, kubernetes }: Fields): Disagreement[] {
+  const vpcCidr = network.cidr ?? zoneCidr(environment.index, zone);
+  const pods = parseCidr(kubernetes.podCidr);
+  const services = parseCidr(kubernetes.serviceCidr);
+  const vpc = parseCidr(vpcCidr);
+  const clashes: [clash: boolean, field: string, other: string][] = [
+    [overlaps(pods, vpc), 'podCidr', `the zone's own ${vpcCidr}`],
+    [overlaps(services, vpc), 'serviceCidr', `the zone's own ${vpcCidr}`],
+    [overlaps(pods, services), 'serviceCidr', `podCidr ${kubernetes.podCidr}`],
+  ];
+  return clashes
+    .filter(([clash]) => clash)
+    .map(([, field, other]) => ({
+      path: ['kubernetes', field],
+      message: `a range that does not overlap ${other}`,
+    }));
+}
+
+function hostProblems({ environment, zone, network, kubernetes, hosts }: Fields): Disagreement[] {
+  return [network.cidr ?? zoneCidr(environment.index, zone), kubernetes.podCidr, kubernetes.serviceCidr]
+    .filter((own) => hosts !== undefined && overlaps(parseCidr(own), parseCidr(hosts.cidr)))
+    .map((own) => ({
+      path: ['hosts', 'cidr'],
+      message: `a range that does not overlap the zone's own ${own}`,
+    }));
+}
+
+/** An authority asks at port 80, and so does who does not know of HTTPS yet. */
+function httpsProblems({ border: { publicPorts }, https }: Fields): Disagreement[] {
+  if (https === undefined || [80, 443].every((port) => publicPorts.includes(port))) return [];
+  return [{ path: ['border', 'publicPorts'], message: '80 and 443 among them, which "https" needs' }];
+}
+
+function signInProblems({ https, signIn }: Fields): Disagreement[] {
+  if (signIn === undefined || https !== undefined) return [];
+  return [{ path: ['signIn'], message: '"https" beside it: nobody signs in in clear' }];
+}
+
+function alertsProblems({ monitoring, alerts = [] }: Fields): Disagreement[] {
+  if (alerts.length === 0 || monitoring) return [];
+  return [{ path: ['alerts'], message: '"monitoring: true" beside it: nothing else knows of alerts' }];
+}
+
+function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): Disagreement[] {
+  const total = workers.reduce((sum, { count }) => sum + count, 0);
+  const most = slotsOf('worker', network.cidr);
+  const room = nodePodRanges(podCidr);
+  if (total > most)
+    return [
+      {
+        path: ['workers'],
+        message: `at most ${most} workers in all, not ${total}; "network.cidr" gives a zone more addresses`,
+      },
+    ];
+  if (total <= room) return [];
+  const message = `room for a /24 of each of ${total} workers; this has ${room}`;
+  return [{ path: ['kubernetes', 'podCidr'], message }];
+}

@@ -1,14 +1,14 @@
 /** What a role's session may do: its policies as the emulator's IAM keeps them, evaluated for each call. */
-import { AwsError } from './call.ts';
-import type { Call, Identity } from './call.ts';
-import { needsOf } from './needs-of.ts';
+import { balancerTags } from './balancer-inventory.ts';
+import { AwsError, type Call, type Identity } from './call.ts';
+import type { Emulator } from './emulator.ts';
+import { kindOfId, type Kind } from './kinds.ts';
 import type { Account, Context, Need } from './need.ts';
-import type { Verdict } from './policy.ts';
-import { resourceTags } from './resource-tags.ts';
-import { readRolePolicies, verdictOf } from './role-policies.ts';
-import type { RolePolicies } from './role-policies.ts';
-import { trusts } from './trust.ts';
+import { needsOf } from './needs-of.ts';
+import { evaluate, type PolicyStatement, type Verdict } from './policy.ts';
+import { parsePolicy, readRolePolicies, verdictOf, type RolePolicies } from './role-policies.ts';
 import type { World } from './world.ts';
+import { itemsOf, textOf } from './xml.ts';
 
 type Role = Extract<Identity, { readonly kind: 'role' }>;
 
@@ -129,4 +129,72 @@ function refusal(service: string, identity: Identity, need: Need, verdict: Verdi
   }
   if (service === 'kms' || service === 'ssm') return new AwsError('AccessDeniedException', message, 400);
   return new AwsError('AccessDenied', message, 403);
+}
+
+// Tags of what a call names, as conditions of policies see them.
+
+/**
+ * EC2 authorises before it looks for the resource. One that does not exist has no tags, so a policy that requires a tag refuses it.
+ * https://github.com/aws/karpenter-provider-aws/issues/2100
+ */
+async function resourceTags(
+  { read, emulator }: Pick<World, 'read' | 'emulator'>,
+  { action, resource }: Need,
+): Promise<Context> {
+  if (/^arn:aws:elasticloadbalancing:[^*]+$/.test(resource)) {
+    const tags = Object.entries(await balancerTags(emulator, resource));
+    return Object.fromEntries(tags.map(([key, value]) => [`aws:ResourceTag/${key}`, value]));
+  }
+  const id = resource.split('/').at(-1) ?? '';
+  const kind = kindOfId(id);
+  if (kind === undefined) return {};
+  const found = await read('DescribeTags', { 'Filter.1.Name': 'resource-id', 'Filter.1.Value.1': id });
+  const tags = itemsOf(found, 'tagSet');
+  // The emulator keeps the tags of what was deleted. Calls that create something report a missing resource themselves.
+  const creates = /^ec2:(Run|Create(?!Tags))/.test(action);
+  if (tags.length > 0 && !creates && !(await exists(read, kind, id))) return {};
+  return Object.fromEntries(
+    tags.flatMap((tag) => {
+      const [key, value] = [textOf(tag, 'key') ?? '', textOf(tag, 'value') ?? ''];
+      return [
+        [`aws:ResourceTag/${key}`, value],
+        [`ec2:ResourceTag/${key}`, value],
+      ];
+    }),
+  );
+}
+
+async function exists(read: World['read'], { describe, idField }: Kind, id: string): Promise<boolean> {
+  const parameter = idField.charAt(0).toUpperCase() + idField.slice(1);
+  try {
+    await read(describe, { [`${parameter}.1`]: id });
+    return true;
+  } catch (error) {
+    if (error instanceof AwsError && error.code.endsWith('NotFound')) return false;
+    throw error;
+  }
+}
+
+/*
+ * What a role's trust policy says about a caller of AssumeRole. A role does not trust itself unless its policy says so.
+ * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_principal.html
+ */
+
+interface TrustStatement extends PolicyStatement {
+  readonly Principal?: '*' | { readonly AWS?: string | readonly string[] };
+}
+
+/** Whether the role's trust policy allows one of these principals. A role that does not exist trusts none. */
+async function trusts(emulator: Emulator, roleArn: string, principals: readonly string[]): Promise<boolean> {
+  const RoleName = roleArn.split('/').at(-1) ?? '';
+  const role = await emulator.ask('iam', 'GetRole', { RoleName }).catch(() => ({}));
+  const { Statement = [] } = parsePolicy(textOf(role, 'Role', 'AssumeRolePolicyDocument'));
+  const naming = [Statement].flat().filter(({ Principal }: TrustStatement) => {
+    const named = Principal === '*' ? ['*'] : [Principal?.AWS ?? []].flat();
+    return named.some((one) => one === '*' || principals.includes(one));
+  });
+  const request = { action: 'sts:AssumeRole', resource: roleArn, context: {} };
+  return (
+    evaluate([{ Statement: naming.map((one) => ({ ...one, Resource: roleArn })) }], request) === 'allowed'
+  );
 }

@@ -1,14 +1,12 @@
 /** Everything that exists in the account, of all kinds: what orphans and duplicates are found in. */
-import { listKeys } from './kms-keys.ts';
-import { KINDS } from './kinds.ts';
-import type { Kind } from './kinds.ts';
-import type { S3Server } from './s3-server.ts';
-import { checksOf } from './route53/health-checks.ts';
-import type { World } from './world.ts';
-import { itemsOf, objectOf, parseXml, textOf } from './xml.ts';
-import type { XmlObject } from './xml.ts';
-import { listBalancers } from './balancer-inventory.ts';
 import { allPages } from '../../domain/pages.ts';
+import { listBalancers } from './balancer-inventory.ts';
+import type { Emulator } from './emulator.ts';
+import { KINDS, type Kind } from './kinds.ts';
+import { checksOf } from './route53/health-checks.ts';
+import type { S3Server } from './s3-server.ts';
+import type { World } from './world.ts';
+import { itemsOf, objectOf, parseXml, textOf, type XmlObject } from './xml.ts';
 
 export interface InventoryItem {
   /** As in ARNs: `vpc`, `natgateway`, `security-group`; for what is not EC2's: `role`, `hosted-zone`, `s3-prefix` … */
@@ -150,4 +148,27 @@ async function listObjects(s3: S3Server): Promise<InventoryItem[]> {
       found.push({ kind: 's3-prefix', id: `${bucket}/${prefix}`, parent: bucket, tags: {}, count });
   }
   return found;
+}
+
+interface Key {
+  readonly KeyId: string;
+  readonly KeyManager: string;
+  readonly KeyState: string;
+}
+
+/** Keys that somebody pays for, by their alias where they have one: what has none is used by nobody. */
+async function listKeys(emulator: Emulator) {
+  const ask = <T>(action: string, input?: object) => emulator.askKms<T>(action, input);
+  const [{ Keys }, { Aliases }] = await Promise.all([
+    ask<{ readonly Keys: readonly Pick<Key, 'KeyId'>[] }>('ListKeys'),
+    ask<{ readonly Aliases: readonly { AliasName: string; TargetKeyId?: string }[] }>('ListAliases'),
+  ]);
+  const described = Keys.map(({ KeyId }) => ask<{ readonly KeyMetadata: Key }>('DescribeKey', { KeyId }));
+  const own = (await Promise.all(described)).filter(
+    ({ KeyMetadata: { KeyManager, KeyState } }) => KeyManager === 'CUSTOMER' && KeyState === 'Enabled',
+  );
+  return own.map(({ KeyMetadata: { KeyId } }) => {
+    const alias = Aliases.find(({ TargetKeyId }) => TargetKeyId === KeyId)?.AliasName;
+    return { kind: 'kms-key', id: alias ?? KeyId, tags: {} };
+  });
 }

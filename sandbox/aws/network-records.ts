@@ -3,13 +3,14 @@ import type {
   InterfaceModel,
   NatGatewayModel,
   NetworkModel,
+  RouteModel,
+  RouteTableModel,
+  SecurityGroupModel,
+  SecurityRuleModel,
   SubnetModel,
   VpcModel,
 } from '../network/model.ts';
-import { aclOf, securityGroupModel } from './security-records.ts';
-import { itemsOf, need, textOf } from './xml.ts';
-import type { XmlObject } from './xml.ts';
-import { routeTableModel } from './route-records.ts';
+import { itemsOf, need, textOf, type XmlObject } from './xml.ts';
 
 /** Where the model comes from: reads and the sets in their answers. */
 export const SOURCES = {
@@ -135,4 +136,72 @@ function natModel(nat: XmlObject, states: (id: string) => NatState | undefined):
   if (known === undefined || known.state === 'deleted' || publicIp === undefined) return [];
   const { privateIp, state } = known;
   return [{ id, subnetId: need(nat, 'subnetId'), privateIp, publicIp, available: state === 'available' }];
+}
+
+// Reads the emulator's route tables as a part of the model of the network. Pure.
+
+function routeTableModel(table: XmlObject): RouteTableModel {
+  const routes = itemsOf(table, 'routeSet').flatMap((route): RouteModel[] => {
+    const destination = textOf(route, 'destinationCidrBlock');
+    const target = routeTarget(route);
+    return destination === undefined || target === undefined ? [] : [{ destination, target }];
+  });
+  return { id: need(table, 'routeTableId'), vpcId: need(table, 'vpcId'), routes };
+}
+
+function routeTarget(route: XmlObject): RouteModel['target'] | undefined {
+  const gateway = textOf(route, 'gatewayId');
+  if (gateway === 'local') return undefined;
+  if (textOf(route, 'state') === 'blackhole') return { kind: 'blackhole' };
+  if (gateway?.startsWith('igw-') === true) return { kind: 'internet-gateway' };
+  const nat = textOf(route, 'natGatewayId');
+  if (nat !== undefined) return { kind: 'nat-gateway', id: nat };
+  const id = textOf(route, 'networkInterfaceId');
+  return id === undefined ? { kind: 'blackhole' } : { kind: 'interface', id };
+}
+
+// Reads the emulator's records of security groups and network ACLs. Pure.
+
+function securityGroupModel(group: XmlObject): SecurityGroupModel {
+  const rules = (name: string): SecurityRuleModel[] =>
+    itemsOf(group, name).flatMap((each) => ruleModels(each));
+  const [ingress, egress] = [rules('ipPermissions'), rules('ipPermissionsEgress')];
+  return { id: need(group, 'groupId'), vpcId: need(group, 'vpcId'), ingress, egress };
+}
+
+const PROTOCOLS: Readonly<Record<string, SecurityRuleModel['protocol']>> = {
+  ...{ tcp: 'tcp', '6': 'tcp', udp: 'udp', '17': 'udp', icmp: 'icmp', '1': 'icmp', '-1': '-1', all: '-1' },
+};
+
+function ruleModels(permission: XmlObject): SecurityRuleModel[] {
+  const protocol = PROTOCOLS[need(permission, 'ipProtocol')];
+  if (protocol === undefined) return [];
+  const peers: Array<SecurityRuleModel['peer']> = [
+    ...itemsOf(permission, 'ipRanges').map((range) => ({ cidr: need(range, 'cidrIp') })),
+    ...itemsOf(permission, 'groups').map((group) => ({ securityGroupId: need(group, 'groupId') })),
+  ];
+  const [from, to] = [textOf(permission, 'fromPort'), textOf(permission, 'toPort')];
+  const ports = {
+    ...(from === undefined || protocol === '-1' ? {} : { fromPort: Number(from) }),
+    ...(to === undefined || protocol === '-1' ? {} : { toPort: Number(to) }),
+  };
+  return peers.map((peer) => ({ protocol, ...ports, peer }));
+}
+
+/** What a subnet has of the network ACL that somebody has given it. */
+function aclOf(subnetId: string, acls: readonly XmlObject[]): Pick<SubnetModel, 'acl'> {
+  const own = acls.find((acl) => itemsOf(acl, 'associationSet').some((one) => one['subnetId'] === subnetId));
+  if (own === undefined || own['default'] === 'true') return {};
+  const entries = itemsOf(own, 'entrySet').toSorted(
+    (a, b) => Number(a['ruleNumber']) - Number(b['ruleNumber']),
+  );
+  const acl = entries.map((entry) => {
+    const [from, to] = [textOf(entry, 'portRange', 'from'), textOf(entry, 'portRange', 'to')];
+    return {
+      ...{ egress: entry['egress'] === 'true', allows: entry['ruleAction'] === 'allow' },
+      ...{ cidr: need(entry, 'cidrBlock'), protocol: need(entry, 'protocol') },
+      ...(to === undefined ? {} : { ports: `${from ?? 0}-${to}` }),
+    };
+  });
+  return { acl };
 }

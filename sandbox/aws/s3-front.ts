@@ -1,23 +1,16 @@
 /** S3 as clients see it: confined to what the caller may do, streamed through to the S3 server. */
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
+import { pipeline } from 'node:stream/promises';
 import type { Access } from './access.ts';
-import { AwsError } from './call.ts';
-import type { Identity } from './call.ts';
+import { AwsError, type Identity } from './call.ts';
 import type { Faults } from './faults.ts';
 import type { Identities } from './identity.ts';
-import { readAll } from './passage.ts';
-import type { Passage } from './passage.ts';
-import { refuseCopy } from './s3-copies.ts';
-import { requireKey } from './s3-keys.ts';
-import { deletions, listContext, s3Operation } from './s3-operations.ts';
-import type { S3Operation } from './s3-operations.ts';
-import { reply } from './s3-reply.ts';
-import type { KeptAnswer } from './s3-reply.ts';
+import { readAll, type Passage } from './passage.ts';
+import { errorCodeOf } from './refusal.ts';
+import { deletions, listContext, s3Operation, type S3Operation } from './s3-operations.ts';
 import type { S3Server } from './s3-server.ts';
-import { settingOf } from './s3-settings.ts';
-import type { BucketSettings } from './s3-settings.ts';
-import { UNSIGNED_PAYLOAD } from './signature.ts';
-import type { SignatureClaim } from './signature.ts';
+import { settingOf, type BucketSettings } from './s3-settings.ts';
+import { UNSIGNED_PAYLOAD, type SignatureClaim } from './signature.ts';
 import { strike } from './striking.ts';
 
 export interface S3Parts {
@@ -155,4 +148,141 @@ async function keptSetting(
   });
   if (head.status === 404) throw new AwsError('NoSuchBucket', 'The specified bucket does not exist', 404);
   return parts.settings.answer(method, bucket, setting, body.toString());
+}
+
+/*
+ * What S3 asks of copies and the S3 server does not.
+ * https://docs.aws.amazon.com/AmazonS3/latest/API/API_CopyObject.html
+ * https://docs.aws.amazon.com/AmazonS3/latest/API/API_UploadPartCopy.html
+ */
+
+/** @param most how many bytes are copied in one call */
+async function refuseCopy(
+  server: S3Server,
+  { name }: S3Operation,
+  path: string,
+  headers: IncomingHttpHeaders,
+  most: number,
+): Promise<void> {
+  if (name !== 'CopyObject' && name !== 'UploadPartCopy') return;
+  if (name === 'CopyObject' && headers['if-none-match'] === '*') await refuseOverwriting(server, path);
+  const range = /^bytes=(\d+)-(\d+)$/.exec(String(headers['x-amz-copy-source-range']));
+  const bytes = range === null ? await sizeOf(server, headers) : Number(range[2]) - Number(range[1]) + 1;
+  if (bytes <= most) return;
+  const message = `The specified copy source is larger than the maximum allowable size for a copy source: ${most}`;
+  throw new AwsError('InvalidRequest', message);
+}
+
+const head = (server: S3Server, path: string, query = '') =>
+  server.ask({ method: 'HEAD', path, query: new URLSearchParams(query), headers: {} });
+
+async function refuseOverwriting(server: S3Server, path: string): Promise<void> {
+  if ((await head(server, path)).status === 404) return;
+  const message = 'At least one of the pre-conditions you specified did not hold';
+  throw new AwsError('PreconditionFailed', message, 412);
+}
+
+async function sizeOf(server: S3Server, headers: IncomingHttpHeaders): Promise<number> {
+  const [source = '', query] = String(headers['x-amz-copy-source']).replace(/^\//, '').split('?');
+  // A slash in a key may come encoded, too.
+  const path = decodeURIComponent(source).split('/').map(encodeURIComponent).join('/');
+  return Number((await head(server, `/${path}`, query)).headers['content-length'] ?? 0);
+}
+
+/*
+ * Of a bucket that is encrypted with a customer's key S3 asks KMS in the caller's name.
+ * https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingKMSEncryption.html
+ */
+
+const BOTH = ['Decrypt', 'GenerateDataKey'] as const;
+const USES: Readonly<Record<string, readonly string[]>> = {
+  GetObject: ['Decrypt'],
+  PutObject: ['GenerateDataKey'],
+  ...{ CopyObject: BOTH, CreateMultipartUpload: BOTH, UploadPartCopy: BOTH },
+  ...{ UploadPart: ['Decrypt'], CompleteMultipartUpload: ['Decrypt'] },
+};
+
+interface Parts {
+  readonly access: Access;
+  readonly settings: BucketSettings;
+}
+
+/** @throws {AwsError} `AccessDenied` where the caller may not use the bucket's key */
+async function requireKey(
+  { access, settings }: Parts,
+  identity: Identity,
+  { name, bucket, key }: S3Operation,
+  { region }: SignatureClaim,
+): Promise<void> {
+  const uses = USES[name] ?? [];
+  const resource = settings.keyOf(bucket);
+  if (resource === undefined) return;
+  const needs = uses.map((use) => ({ action: `kms:${use}`, resource }));
+  const context = {
+    'kms:ViaService': `s3.${region}.amazonaws.com`,
+    'kms:EncryptionContext:aws:s3:arn': `arn:aws:s3:::${bucket}/${key}`,
+  };
+  await access.require('s3', identity, needs, context);
+}
+
+// How S3 answers: from a setting that is kept here, or streamed through from the S3 server.
+
+export interface KeptAnswer {
+  readonly status: number;
+  readonly body: string;
+}
+
+async function reply(
+  parts: { readonly access: Access; readonly settings: BucketSettings },
+  passage: Passage,
+  operation: S3Operation,
+  answer: KeptAnswer | IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  if ('body' in answer) {
+    passage.status = answer.status;
+    response
+      .writeHead(answer.status, answer.body === '' ? {} : { 'content-type': 'application/xml' })
+      .end(answer.body);
+    return;
+  }
+  if (operation.name === 'DeleteBucket' && answer.statusCode === 204) parts.settings.forget(operation.bucket);
+  await refuseUnlisted(parts.access, passage.identity, operation, answer);
+  passage.status = answer.statusCode ?? 502;
+  response.writeHead(passage.status, responseHeaders(answer, passage.id));
+  if (passage.status < 400) return pipeline(answer, response);
+  const refusal = await readAll(answer);
+  const code = errorCodeOf(refusal.toString());
+  if (code !== undefined) passage.code = code;
+  response.end(refusal);
+}
+
+/** Whoever may not list a bucket is not told which objects are missing: 403 instead of 404. */
+async function refuseUnlisted(
+  access: Access,
+  identity: Identity | undefined,
+  operation: S3Operation,
+  answer: IncomingMessage,
+): Promise<void> {
+  if (
+    identity === undefined ||
+    identity.kind === 'admin' ||
+    answer.statusCode !== 404 ||
+    operation.key === ''
+  )
+    return;
+  const need = { action: 's3:ListBucket', resource: `arn:aws:s3:::${operation.bucket}` };
+  if ((await access.verdict(identity, need, { 's3:prefix': operation.key })) === 'allowed') return;
+  answer.resume();
+  throw new AwsError('AccessDenied', 'Access Denied', 403);
+}
+
+function responseHeaders(answer: IncomingMessage, id: string): Record<string, string> {
+  const headers: Record<string, string> = { 'x-amz-request-id': id };
+  for (const [name, value] of Object.entries(answer.headers)) {
+    if (name === 'connection' || name === 'keep-alive' || name === 'transfer-encoding' || value === undefined)
+      continue;
+    if (name !== 'x-amz-request-id') headers[name] = String(value);
+  }
+  return headers;
 }

@@ -1,31 +1,30 @@
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, suite, test } from 'node:test';
 import {
   CreateMultipartUploadCommand,
   GetObjectCommand,
   ListMultipartUploadsCommand,
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
-import assert from 'node:assert/strict';
-import { createHash } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { after, before, suite, test } from 'node:test';
 import { backupActs } from '../../activities/acts/backup.ts';
 import { backupsActs } from '../../activities/acts/backups.ts';
-import { readSnapshot } from '../../activities/etcd/snapshot-stream.ts';
-import { hashAt, keysAt, readingMs } from '../../activities/etcd/state.ts';
-import { putObject } from '../../activities/cloud/objects.ts';
 import { storeOf } from '../../activities/cloud/backup-store.ts';
 import { connectEtcd } from '../../activities/cloud/etcd.ts';
-import { etcdBackupEffect } from '../../activities/effects/etcd-backup.ts';
-import { snapshotCopyEffect } from '../../activities/effects/snapshot-copy.ts';
+import { putObject } from '../../activities/cloud/objects.ts';
+import { etcdBackupEffect, snapshotCopyEffect } from '../../activities/effects/etcd-backup.ts';
+import { withRestored, withScratchFolder } from '../../activities/etcd/scratch.ts';
+import { readSnapshot } from '../../activities/etcd/snapshot.ts';
+import { hashAt, keysAt, readingMs } from '../../activities/etcd/state.ts';
 import { backupFolder, backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { readBackups } from '../../domain/etcd/catalogue.ts';
-import { changeRetention, withoutPin, withPin, withRules } from '../../domain/etcd/retention-record.ts';
 import { differencesOf, uncomparedOf } from '../../domain/etcd/proof.ts';
+import { changeRetention, withoutPin, withPin, withRules } from '../../domain/etcd/retention-record.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
 import { effectRunner, inActivity, someOwner, type Attempt } from './run-effect.ts';
-import { withRestored, withScratchFolder } from '../../activities/etcd/scratch.ts';
 
 const bucket = 'backup-tests';
 const signal = new AbortController().signal;

@@ -1,10 +1,9 @@
 /** A worker whose clock is wrong waits as long as any other. */
-import { MockActivityEnvironment } from '@temporalio/testing';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { MockActivityEnvironment } from '@temporalio/testing';
 import { ageMs } from '../../activities/frame/clock.ts';
-import { createOnce } from '../../activities/frame/create-effect.ts';
-import { removeAll } from '../../activities/frame/remove-effect.ts';
+import { createOnce, removeAll } from '../../activities/frame/effect.ts';
 import { someOwner } from './run-effect.ts';
 
 const settings = { consistencyWindowMs: 60_000, pollMs: 1 };

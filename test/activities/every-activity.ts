@@ -1,15 +1,18 @@
 /** The activities of all workers, and what becomes of a change that each would make first of all. */
-import { Context } from '@temporalio/activity';
-import type { Client } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
+import { Context } from '@temporalio/activity';
+import type { Client } from '@temporalio/client';
 import type { Clients } from '../../activities/cloud/clients.ts';
 import { fenceReader, permitsOf } from '../../activities/cloud/fences.ts';
-import { createActivities, createPkiActivities, createTemporalActivities } from '../../activities/index.ts';
-import { createLooks } from '../../activities/looks/index.ts';
-import { createZoneLooks } from '../../activities/looks/zone.ts';
+import {
+  createActivities,
+  createLooks,
+  createPkiActivities,
+  createTemporalActivities,
+} from '../../activities/index.ts';
 import type { ActivitySettings } from '../../activities/settings.ts';
-import { createZoneActivities } from '../../activities/zone.ts';
+import { createZoneActivities, createZoneLooks } from '../../activities/zone.ts';
 import type { Lease } from '../../domain/keeper/fence.ts';
 
 export type Activity = (input: object) => Promise<unknown>;

@@ -1,12 +1,11 @@
 /** Names of an environment lead to two zones by weight, and to the other one alone while one is ill. */
-import { CreateHostedZoneCommand, CreateReusableDelegationSetCommand } from '@aws-sdk/client-route-53';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
+import { CreateHostedZoneCommand, CreateReusableDelegationSetCommand } from '@aws-sdk/client-route-53';
 import { recordSetsOf } from '../../activities/cloud/record-sets.ts';
-import { environmentNamesEffect } from '../../activities/effects/environment-names.ts';
-import { healthCheckEffect } from '../../activities/effects/health-check.ts';
-import { answeredOf } from '../../sandbox/dns/weights.ts';
+import { environmentNamesEffect, healthCheckEffect } from '../../activities/effects/dns-records.ts';
 import type { RecordSet } from '../../sandbox/aws/route53/store.ts';
+import { answeredOf } from '../../sandbox/dns/weights.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, someOwner, untilSettled } from './run-effect.ts';
 

@@ -1,20 +1,19 @@
 /** A machine that EC2 and the manifest of its zone know, as operations leave them before certificates are signed. */
 import { CreateSecurityGroupCommand, CreateSubnetCommand, CreateVpcCommand } from '@aws-sdk/client-ec2';
-import { instanceProfileEffect } from '../../activities/effects/instance-profile.ts';
-import { instanceEffect } from '../../activities/effects/instance.ts';
-import { roleEffect } from '../../activities/effects/role.ts';
 import { mustReadManifest } from '../../activities/cloud/manifests.ts';
 import { putObject } from '../../activities/cloud/objects.ts';
+import { instanceEffect } from '../../activities/effects/instance.ts';
+import { instanceProfileEffect, roleEffect } from '../../activities/effects/role.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
-import type { Owner } from '../../domain/resources/resource.ts';
 import type { Kind } from '../../domain/resources/index.ts';
+import type { Owner } from '../../domain/resources/resource.ts';
+import type { Credential } from '../../domain/services/credentials.ts';
+import { emptyRecord, servicesRecordKey } from '../../domain/services/record.ts';
+import { serviceSchema } from '../../domain/services/service.ts';
 import { roleStep } from '../../domain/zone/access-steps.ts';
 import { placeMachine } from '../../domain/zone/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/machine-steps.ts';
 import { manifestKey, withMade, type ZoneManifest } from '../../domain/zone/manifest.ts';
-import { emptyRecord, servicesRecordKey } from '../../domain/services/record.ts';
-import type { Credential } from '../../domain/services/credentials.ts';
-import { serviceSchema } from '../../domain/services/service.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import type { Cloud } from './emulator.ts';
 import { effectRunner, someOwner, untilSettled } from './run-effect.ts';

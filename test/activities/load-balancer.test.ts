@@ -2,7 +2,7 @@
 import { DeleteListenerCommand, DeleteLoadBalancerCommand } from '@aws-sdk/client-elastic-load-balancing-v2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { tagActs } from '../../activities/acts/tags.ts';
+import { tagActs } from '../../activities/acts/amend.ts';
 import { BalancedPorts, targetsOf } from '../../activities/cloud/balanced-ports.ts';
 import { createAwsEffects } from '../../activities/index.ts';
 import { findLeftovers } from '../../activities/looks/sweep.ts';

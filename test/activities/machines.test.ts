@@ -1,3 +1,5 @@
+import assert from 'node:assert/strict';
+import { after, before, suite, test } from 'node:test';
 import {
   CreateSecurityGroupCommand,
   CreateSubnetCommand,
@@ -16,23 +18,20 @@ import {
 } from '@aws-sdk/client-ec2';
 import { CreateRoleCommand, GetRolePolicyCommand } from '@aws-sdk/client-iam';
 import { GetObjectCommand } from '@aws-sdk/client-s3';
-import assert from 'node:assert/strict';
-import { after, before, suite, test } from 'node:test';
-import { keepConsole } from '../../activities/cloud/console.ts';
+import { keepConsole } from '../../activities/acts/bake.ts';
 import { tagList } from '../../activities/cloud/tags.ts';
+import {
+  elasticIpAssociationEffect,
+  elasticIpEffect,
+  networkInterfaceEffect,
+} from '../../activities/effects/elastic-ip.ts';
+import { imageEffect, imageVerificationEffect } from '../../activities/effects/image.ts';
+import { dataVolumeEffect, instanceEffect } from '../../activities/effects/instance.ts';
+import { IAM_PATH, instanceProfileEffect, roleEffect } from '../../activities/effects/role.ts';
+import { internetGatewayEffect } from '../../activities/effects/vpc.ts';
 import { stepToken } from '../../activities/frame/effect-context.ts';
-import { dataVolumeEffect } from '../../activities/effects/data-volume.ts';
-import { elasticIpAssociationEffect } from '../../activities/effects/elastic-ip-association.ts';
-import { elasticIpEffect } from '../../activities/effects/elastic-ip.ts';
-import { imageVerificationEffect } from '../../activities/effects/image-verification.ts';
-import { imageEffect } from '../../activities/effects/image.ts';
-import { instanceProfileEffect } from '../../activities/effects/instance-profile.ts';
-import { instanceEffect } from '../../activities/effects/instance.ts';
-import { internetGatewayEffect } from '../../activities/effects/internet-gateway.ts';
-import { networkInterfaceEffect } from '../../activities/effects/network-interface.ts';
-import { IAM_PATH, roleEffect } from '../../activities/effects/role.ts';
 import { imageLooks } from '../../activities/looks/images.ts';
-import { instanceLooks } from '../../activities/looks/instances.ts';
+import { instanceLooks } from '../../activities/looks/machines.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { until } from '../sandbox/aws-front.ts';

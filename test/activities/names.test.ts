@@ -1,3 +1,5 @@
+import assert from 'node:assert/strict';
+import { after, before, suite, test } from 'node:test';
 import {
   ChangeResourceRecordSetsCommand,
   CreateHostedZoneCommand,
@@ -5,12 +7,9 @@ import {
   ListTagsForResourceCommand,
   type ResourceRecordSet,
 } from '@aws-sdk/client-route-53';
-import assert from 'node:assert/strict';
-import { after, before, suite, test } from 'node:test';
-import { delegationSetEffect } from '../../activities/effects/delegation-set.ts';
 import { dnsRecordsEffect } from '../../activities/effects/dns-records.ts';
+import { delegationSetEffect, hostedZoneEffect } from '../../activities/effects/hosted-zone.ts';
 import { stepToken } from '../../activities/frame/effect-context.ts';
-import { hostedZoneEffect } from '../../activities/effects/hosted-zone.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, someOwner, untilSettled } from './run-effect.ts';

@@ -1,3 +1,6 @@
+import assert from 'node:assert/strict';
+import { after, before, suite, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   CreateNetworkInterfaceCommand,
   CreateSubnetCommand,
@@ -11,23 +14,19 @@ import {
   DescribeVpcsCommand,
 } from '@aws-sdk/client-ec2';
 import { MockActivityEnvironment } from '@temporalio/testing';
-import assert from 'node:assert/strict';
-import { after, before, suite, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { tagAtCreation } from '../../activities/cloud/tags.ts';
-import { effectActivities } from '../../activities/frame/effect.ts';
-import { stepToken } from '../../activities/frame/effect-context.ts';
 import { elasticIpEffect } from '../../activities/effects/elastic-ip.ts';
-import { internetGatewayEffect } from '../../activities/effects/internet-gateway.ts';
-import { natGatewayEffect } from '../../activities/effects/nat-gateway.ts';
 import { networkAclEffect } from '../../activities/effects/network-acl.ts';
-import { routeTableEffect } from '../../activities/effects/route-table.ts';
-import { routeEffect } from '../../activities/effects/route.ts';
-import { s3EndpointEffect } from '../../activities/effects/s3-endpoint.ts';
-import { securityGroupRulesEffect } from '../../activities/effects/security-group-rules.ts';
-import { securityGroupEffect } from '../../activities/effects/security-group.ts';
-import { subnetEffect } from '../../activities/effects/subnet.ts';
-import { vpcEffect } from '../../activities/effects/vpc.ts';
+import { natGatewayEffect, routeEffect, routeTableEffect } from '../../activities/effects/route-table.ts';
+import { securityGroupEffect, securityGroupRulesEffect } from '../../activities/effects/security-group.ts';
+import {
+  internetGatewayEffect,
+  s3EndpointEffect,
+  subnetEffect,
+  vpcEffect,
+} from '../../activities/effects/vpc.ts';
+import { stepToken } from '../../activities/frame/effect-context.ts';
+import { effectActivities } from '../../activities/frame/effect.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { REGION } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';

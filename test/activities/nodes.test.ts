@@ -1,18 +1,19 @@
-import type { V1Node } from '@kubernetes/client-node';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { nodeActs, type Drain, type Drained } from '../../activities/acts/nodes.ts';
+import type { V1Node } from '@kubernetes/client-node';
+import { moveOn, nodeActs, type Drain, type Drained } from '../../activities/acts/nodes.ts';
 import { withDiscovery } from '../../activities/cloud/discovery.ts';
-import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
 import { refusalText, retryAfterMs } from '../../activities/cloud/kubernetes-errors.ts';
+import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
 import { podsByNode, UNROUTED } from '../../activities/cloud/pods.ts';
-import { nodeCordonEffect } from '../../activities/effects/node-cordon.ts';
-import { nodeLabelsEffect } from '../../activities/effects/node-labels.ts';
-import { nodeOutOfServiceEffect } from '../../activities/effects/node-out-of-service.ts';
-import { nodeWithdrawalEffect } from '../../activities/effects/node-withdrawal.ts';
-import { nodeEffect } from '../../activities/effects/node.ts';
+import {
+  nodeCordonEffect,
+  nodeEffect,
+  nodeLabelsEffect,
+  nodeOutOfServiceEffect,
+  nodeWithdrawalEffect,
+} from '../../activities/effects/node.ts';
 import { nodeLooks } from '../../activities/looks/nodes.ts';
-import { moveOn } from '../../activities/nodes/leaving.ts';
 import { NUMBER_LABEL, SERVICE_LABEL, WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
 import { OUT_OF_SERVICE } from '../../domain/resources/node-out-of-service.ts';
 import { blockedKey } from '../../domain/zone/drain.ts';

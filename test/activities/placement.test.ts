@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
-import { nodeCordonEffect } from '../../activities/effects/node-cordon.ts';
-import { servicePlacementEffect } from '../../activities/effects/service-placement.ts';
+import { nodeCordonEffect } from '../../activities/effects/node.ts';
+import { servicePlacementEffect } from '../../activities/effects/service-definition.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { groupLabels, placedLabel } from '../../domain/zone/node-labels.ts';
 import { placeService, placeWithout } from '../../domain/services/placement.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { etcdActs } from '../../activities/acts/etcd.ts';
 import { restoredActs } from '../../activities/acts/restored.ts';
-import { readSnapshot } from '../../activities/etcd/snapshot-stream.ts';
+import { readSnapshot } from '../../activities/etcd/snapshot.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
 import { inActivity, untilSettled } from './run-effect.ts';
 

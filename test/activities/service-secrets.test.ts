@@ -21,7 +21,7 @@ import { ensureKey, signingRequest } from '../../agents/host/key-pairs.ts';
 import { podSchema } from '../../agents/host/pods.ts';
 import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import type { MachineStore } from '../../agents/host/store.ts';
-import { valuesOf } from '../../clients/cli/values.ts';
+import { valuesOf } from '../../clients/cli/completion.ts';
 import { connectionOf } from '../../connections/roles.ts';
 import { machineKeys } from '../../domain/machine-config.ts';
 import { SIGN_IN } from '../../domain/machines/sign-in.ts';

@@ -1,16 +1,19 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { looking } from '../../activities/frame/act.ts';
 import { serviceActs } from '../../activities/acts/services.ts';
-import { serviceLooks } from '../../activities/looks/services.ts';
 import { withDiscovery } from '../../activities/cloud/discovery.ts';
 import { openEtcd } from '../../activities/cloud/etcd.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
+import { tellWorkers } from '../../activities/cloud/worker-ports.ts';
 import { disruptionBudgetEffect } from '../../activities/effects/disruption-budget.ts';
 import { serviceDefinitionEffect } from '../../activities/effects/service-definition.ts';
-import { serviceGenerationEffect } from '../../activities/effects/service-generation.ts';
-import { serviceShrinkEffect } from '../../activities/effects/service-shrink.ts';
-import { serviceWithdrawalEffect } from '../../activities/effects/service-withdrawal.ts';
+import {
+  serviceGenerationEffect,
+  serviceShrinkEffect,
+  serviceWithdrawalEffect,
+} from '../../activities/effects/service-generation.ts';
+import { looking } from '../../activities/frame/act.ts';
+import { serviceLooks } from '../../activities/looks/services.ts';
 import { listPods, readSet } from '../../activities/services/sets.ts';
 import { definitionKey } from '../../domain/discovery/keys.ts';
 import { NUMBER_LABEL, WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
@@ -18,7 +21,6 @@ import { parse } from '../../domain/parse.ts';
 import { generationLabels, NAMESPACE, setName, statefulSet } from '../../domain/services/objects.ts';
 import { shapeOf, versionOf } from '../../domain/services/shape.ts';
 import { servicesSchema } from '../../domain/services/spec.ts';
-import { tellWorkers } from '../../activities/cloud/worker-ports.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
 

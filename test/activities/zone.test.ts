@@ -11,7 +11,7 @@ import { objectLooks } from '../../activities/looks/initial-resources.ts';
 import { kubernetesLooks } from '../../activities/looks/kubernetes.ts';
 import { podActs } from '../../activities/acts/pods.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
-import { nodeAdmissionEffect } from '../../activities/effects/node-admission.ts';
+import { nodeAdmissionEffect } from '../../activities/effects/node.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';

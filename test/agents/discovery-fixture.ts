@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from '../../clients/access/free-port.ts';
 import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
-import { discoveryMemberEffect } from '../../activities/effects/discovery-member.ts';
+import { discoveryMemberEffect } from '../../activities/effects/etcd-member.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd.ts';
 import { openDiscovery, type DiscoveryAccess } from '../../agents/discovery/client.ts';
 import { ensureKey, signingRequest } from '../../agents/host/key-pairs.ts';

@@ -3,16 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
-import type { TestContext } from 'node:test';
-import {
-  CreateBucketCommand,
-  DeleteBucketEncryptionCommand,
-  DeletePublicAccessBlockCommand,
-  ListObjectsV2Command,
-  PutBucketPolicyCommand,
-  PutObjectCommand,
-} from '@aws-sdk/client-s3';
+import { after, before, test, type TestContext } from 'node:test';
 import {
   CreateTagsCommand,
   DescribeImagesCommand,
@@ -24,14 +15,22 @@ import {
   CreateReusableDelegationSetCommand,
   DeleteHostedZoneCommand,
 } from '@aws-sdk/client-route-53';
+import {
+  CreateBucketCommand,
+  DeleteBucketEncryptionCommand,
+  DeletePublicAccessBlockCommand,
+  ListObjectsV2Command,
+  PutBucketPolicyCommand,
+  PutObjectCommand,
+} from '@aws-sdk/client-s3';
 import { parse as parseYaml, stringify } from 'yaml';
-import { valuesOf } from '../../clients/cli/values.ts';
-import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
-import { planOf } from '../../clients/zones/prepare.ts';
-import { readZoneSpec } from '../../clients/zones/read-spec.ts';
-import { storeIssues } from '../../clients/zone-store.ts';
+import { valuesOf } from '../../clients/cli/completion.ts';
 import { followBakeLog } from '../../clients/images/bake-log.ts';
 import { findRecord, records, type OperationRecord } from '../../clients/operations/records.ts';
+import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
+import { storeIssues } from '../../clients/zone-store.ts';
+import { planOf } from '../../clients/zones/prepare.ts';
+import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { recipeKey } from '../../domain/archive.ts';
@@ -40,16 +39,13 @@ import { LOG_AGENTS } from '../../domain/machines/kept-logs.ts';
 import { MONITORS } from '../../domain/machines/monitoring.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import { emptyRecord, servicesRecordKey } from '../../domain/services/record.ts';
-import { manifestKey, newManifest } from '../../domain/zone/manifest.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import { MANY } from '../../sandbox/aws/profiles.ts';
-import { startCloud } from '../activities/emulator.ts';
-import type { Cloud } from '../activities/emulator.ts';
+import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { servicesOf, withServices } from '../decisions/running-services.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-front.ts';
-import { freshPerson } from './cli.ts';
-import type { CliResult } from './cli.ts';
+import { freshPerson, type CliResult } from './cli.ts';
 import { ranAs } from './in-process.ts';
 
 const EXAMPLE = join(import.meta.dirname, '../../examples/zone.yaml');

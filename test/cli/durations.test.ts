@@ -7,7 +7,7 @@ import { percent } from '../../clients/cli/numbers.ts';
 import { parseDuration } from '../../clients/cli/operation-options.ts';
 import { setLongTimeout } from '../../clients/long-timeout.ts';
 import { startFields } from '../../clients/requests/start-options.ts';
-import { duration } from '../../clients/slack/command-options.ts';
+import { duration } from '../../clients/slack/commands.ts';
 import { follow } from '../../clients/terminal/follow.ts';
 import type { Session } from '../../connections/session.ts';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';

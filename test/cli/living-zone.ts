@@ -4,7 +4,7 @@ import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { NativeConnection, Worker } from '@temporalio/worker';
 import { withDiscovery } from '../../activities/cloud/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
-import { createZoneLooks } from '../../activities/looks/zone.ts';
+import { createZoneLooks } from '../../activities/zone.ts';
 import { NUMBER_LABEL, SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { nodeName } from '../../domain/pki/facts.ts';

@@ -4,14 +4,12 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
-import { valuesOf } from '../../clients/cli/values.ts';
+import { valuesOf } from '../../clients/cli/completion.ts';
 import { lookAtDiscovery } from '../../clients/zones/look.ts';
-import { zonewright } from './cli.ts';
-import type { CliResult } from './cli.ts';
-import { ranAs } from './in-process.ts';
 import { eventually } from '../workflows/frame.ts';
-import { ToyOperations } from './toy-operations.ts';
-import type { ToyRun } from './toy-operations.ts';
+import { zonewright, type CliResult } from './cli.ts';
+import { ranAs } from './in-process.ts';
+import { ToyOperations, type ToyRun } from './toy-operations.ts';
 
 let toys: ToyOperations;
 before(async () => {

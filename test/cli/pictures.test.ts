@@ -2,15 +2,14 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import type { ZoneOverview } from '../../clients/overview/zone.ts';
 import { drawPlan } from '../../clients/pictures/plan.ts';
 import { widthOf } from '../../clients/pictures/svg.ts';
-import { drawTimeline } from '../../clients/pictures/timeline.ts';
-import type { ShownOperation } from '../../clients/pictures/timeline-rows.ts';
+import { drawTimeline, type ShownOperation } from '../../clients/pictures/timeline.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
-import type { ZoneOverview } from '../../clients/overview/zone.ts';
 import { fatesOf } from '../../clients/requests/update-plan.ts';
-import type { StepView } from '../../domain/explain.ts';
 import { examples } from '../../docs/pictures/examples.ts';
+import type { StepView } from '../../domain/explain.ts';
 import { machineNames } from '../../domain/zone/manifest.ts';
 import { reachOf } from '../../domain/zone/reach.ts';
 import { planUpdate } from '../../domain/zone/update.ts';

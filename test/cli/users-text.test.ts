@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import stringWidth from 'string-width';
-import { showLines } from '../../clients/cli/log-reading.ts';
+import { showLines } from '../../clients/cli/logs.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { commandsOf } from '../../clients/cli/run.ts';
 import { text as svgText, widthOf } from '../../clients/pictures/svg.ts';

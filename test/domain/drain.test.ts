@@ -1,9 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { selects, type BudgetView, type LabelSelector } from '../../domain/zone/budgets.ts';
-import { blockedKey, blockedText, loadOf, overdue, type Blocked } from '../../domain/zone/drain.ts';
+import {
+  blockedKey,
+  blockedText,
+  loadOf,
+  overdue,
+  planWithdrawals,
+  type Blocked,
+} from '../../domain/zone/drain.ts';
 import { cameLater, type PodView } from '../../domain/zone/pods.ts';
-import { planWithdrawals } from '../../domain/zone/withdraw.ts';
 
 const NOW = Date.parse('2026-01-01T12:00:00.000Z');
 const at = (seconds: number): string => new Date(NOW + seconds * 1_000).toISOString();

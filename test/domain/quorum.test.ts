@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { missedWhileAway } from '../../domain/etcd/pause.ts';
-import { projectChange, type EtcdMember, type MembershipChange } from '../../domain/etcd/quorum.ts';
+import {
+  missedWhileAway,
+  projectChange,
+  type EtcdMember,
+  type MembershipChange,
+} from '../../domain/etcd/quorum.ts';
 
 /**
  * A cluster as a word: `V` a healthy voter, `v` one that does not answer, `u` a voter that never started, `L` a

@@ -7,7 +7,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/parse.ts';
 import { shapeOf, versionOf, withoutEffect } from '../../domain/services/shape.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec.ts';
-import { taken } from '../../domain/services/taken.ts';
+import { taken } from '../../domain/services/agreement.ts';
 import { words } from '../../domain/services/words.ts';
 import { parseYaml as readYaml } from '../../domain/yaml.ts';
 

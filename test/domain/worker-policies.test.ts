@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
-import { simulatedResources } from '../../clients/doctor/simulated-resources.ts';
+import { simulatedResources } from '../../clients/doctor/permissions.ts';
 import { POLICY_HOSTS, WORKER_ROLES, type PolicyHost } from '../../domain/policy-hosts.ts';
 import { boundaryArn } from '../../domain/account-names.ts';
 import { accountStack } from '../../domain/account-stack.ts';

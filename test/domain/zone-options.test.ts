@@ -10,7 +10,7 @@ import { labelsText } from '../../domain/zone/label.ts';
 import { withMade, withoutMade, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import { planReplace } from '../../domain/zone/replace.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec.ts';
-import { labelLines, portLines } from '../../domain/zone/touches.ts';
+import { labelLines, portLines } from '../../domain/zone/print-plan.ts';
 import { planUpdate } from '../../domain/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { evaluate, type PolicyDocument } from '../../sandbox/aws/policy.ts';

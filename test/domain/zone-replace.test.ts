@@ -4,7 +4,7 @@ import type { PlanOf } from '../../domain/resources/index.ts';
 import { planLabels } from '../../domain/zone/label.ts';
 import { withMade, type ZoneManifest } from '../../domain/zone/manifest.ts';
 import { planReplace, type ReplaceRequest } from '../../domain/zone/replace.ts';
-import { workerMoves } from '../../domain/zone/update-workers.ts';
+import { workerMoves } from '../../domain/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 

@@ -22,7 +22,7 @@ import { parse } from 'yaml';
 import { packRecipe, type PackedRecipe } from '../../clients/recipes/pack.ts';
 import { uploadRecipe } from '../../clients/recipes/upload.ts';
 import { bakeLogKey, bakeResultKey, bootTestResultKey } from '../../domain/archive.ts';
-import { bakeResultSchema, bootTestResultSchema } from '../../domain/bake-result.ts';
+import { bakeResultSchema, bootTestResultSchema } from '../../domain/image/bake.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { BUCKET, openMetadata, openTestStore, REGION, type StandIn, type TestStore } from './stand-ins.ts';

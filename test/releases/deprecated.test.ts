@@ -6,7 +6,7 @@ import { basename, join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { backupsActs } from '../../activities/acts/backups.ts';
-import { offersFor } from '../../clients/cli/offers.ts';
+import { offersFor } from '../../clients/cli/completion.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { commandsOf } from '../../clients/cli/run.ts';
 import { describeWorkflow } from '../../clients/operations/describe.ts';

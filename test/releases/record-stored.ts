@@ -28,7 +28,7 @@ import { keysOf, profilesOf } from '../../activities/pki/machine-document.ts';
 import { signingRequest } from '../../agents/host/key-pairs.ts';
 import { note, OUTBOX, type Outbox } from '../../clients/notify/outbox.ts';
 import type { Receiver } from '../../clients/notify/settings.ts';
-import { writeArchive } from '../../clients/recipes/write-archive.ts';
+import { writeArchive } from '../../clients/recipes/pack.ts';
 import { readServices } from '../../clients/services/read-services.ts';
 import { sendServices } from '../../clients/services/send-services.ts';
 import { readResources, sendResources } from '../../clients/zones/initial-resources.ts';

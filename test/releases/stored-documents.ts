@@ -5,7 +5,7 @@ import type { z } from 'zod';
 import { sealedKeySchema } from '../../activities/pki/authority-store.ts';
 import { outboxSchema } from '../../clients/notify/outbox.ts';
 import { recordSchema } from '../../clients/operations/records.ts';
-import { bakeResultSchema } from '../../domain/bake-result.ts';
+import { bakeResultSchema } from '../../domain/image/bake.ts';
 import * as discovery from '../../domain/discovery/values.ts';
 import { environmentRecordSchema } from '../../domain/environment.ts';
 import { backupClaimSchema, proofRecordSchema, snapshotRecordSchema } from '../../domain/etcd/backup.ts';

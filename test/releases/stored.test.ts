@@ -34,7 +34,7 @@ import type { ServiceSpec } from '../../domain/services/service.ts';
 import { isDocument, readStored } from '../../domain/stored.ts';
 import { profileStep } from '../../domain/zone/access-steps.ts';
 import { refsOf, zoneManifestSchema, type ZoneManifest } from '../../domain/zone/manifest.ts';
-import { provenSnapshot } from '../../domain/zone/proven-snapshot.ts';
+import { provenSnapshot } from '../../domain/zone/restore.ts';
 import { signRenewals } from '../../workers/renewals.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { recordStoredSamples } from './record-stored.ts';

@@ -5,7 +5,7 @@ import { test, type TestContext } from 'node:test';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { backupsActs } from '../../activities/acts/backups.ts';
 import { environmentActs } from '../../activities/acts/environment.ts';
-import { asRecorded } from '../../activities/acts/forgotten.ts';
+import { asRecorded } from '../../activities/acts/cut-off.ts';
 import { manifestActs } from '../../activities/acts/manifests.ts';
 import { servicesRecordActs } from '../../activities/acts/services-record.ts';
 import { storeOf } from '../../activities/cloud/backup-store.ts';

@@ -6,7 +6,7 @@ import type { Client, WorkflowHandle } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
 import { describeWorkflow } from '../../clients/operations/describe.ts';
 import { operationRequest } from '../../clients/requests/request.ts';
-import { startOnce } from '../../clients/requests/start-once.ts';
+import { startOnce } from '../../clients/slack/wishes.ts';
 import { startFields } from '../../clients/requests/start-options.ts';
 import { putSchedule } from '../../clients/schedules/put-schedule.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';

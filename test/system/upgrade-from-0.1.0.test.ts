@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import type { OldOperation } from '../../clients/requests/left-by-old-release.ts';
+import type { OldOperation } from '../../clients/requests/migrate-zone.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { type LoadReport, startLoad } from '../../sandbox/load/load.ts';

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import type { Diagnosis } from '../../clients/doctor/doctor.ts';
-import { QueueMetrics } from '../../clients/metrics/queues.ts';
+import { QueueMetrics } from '../../clients/metrics/exporter.ts';
 import { explainOperation, lastProgressOf, lookAgain } from '../../clients/operations/explain.ts';
 import { startWorkflow } from '../../clients/requests/start.ts';
 import { canBeQueried, isPolled } from '../../connections/pollers.ts';

@@ -1,19 +1,28 @@
+import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio/workflow';
+import { MINUTE } from '../../domain/durations.ts';
+import type { BackupOrigin } from '../../domain/etcd/backup.ts';
 import { operations } from '../../domain/operations.ts';
 import { mustRef } from '../../domain/plan.ts';
-import type { Kind } from '../../domain/resources/index.ts';
+import { reasonOf } from '../../domain/reasons/failure.ts';
+import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { machineFolder } from '../../domain/zone/machine-names.ts';
 import { instanceStep } from '../../domain/zone/machine-steps.ts';
+import { manifestKey } from '../../domain/zone/manifest.ts';
 import { haltStep, revisionBump, type RestorePlan } from '../../domain/zone/restore.ts';
 import { approve } from '../frame/approval.ts';
-import { keepBackup } from './etcd-backup-restore.ts';
-import { restoredDiscovery } from './restore-discovery.ts';
-import { zoneWorks } from './restore-gates.ts';
-import { removeCopy, removeOld } from './restore-leftovers.ts';
-import { leaveMark, saveWhatIsThere } from './restore-safety.ts';
-import { zoneParts } from '../manifest/manifest.ts';
+import { failLeftover } from '../frame/ending.ts';
 import type { Operation } from '../frame/operation.ts';
 import { planned } from '../frame/plan.ts';
+import { declined } from '../frame/questions.ts';
 import { runOperation } from '../frame/run-operation.ts';
 import { applyPlan, type Ledger } from '../frame/steps.ts';
+import { unwind } from '../frame/undo.ts';
+import { zoneParts } from '../manifest/manifest.ts';
+import { purgeEvidence, undoOfPart } from '../manifest/parts.ts';
+import { backUp, keepBackup } from './etcd-backup-restore.ts';
+import { prove } from './proof.ts';
+import { restoredDiscovery } from './restore-discovery.ts';
+import { zoneWorks } from './restore-gates.ts';
 
 export interface EtcdRestoreResult {
   readonly zone: string;
@@ -94,3 +103,90 @@ async function stepsNow(
     .filter(({ step }) => step !== halt)
     .map((step) => ({ ...step, after: (step.after ?? []).filter((name) => name !== halt) }));
 }
+
+// What a restore takes away once the zone works again.
+
+const NO_RETURN = 'the director that was replaced is being terminated';
+
+/** All that is in etcd lies in it; once the member has begun nobody needs it. */
+async function removeCopy(operation: Operation): Promise<void> {
+  const stuck = await operation.undoNow('snapshot-copy');
+  if (stuck.length > 0)
+    throw ApplicationFailure.nonRetryable('Cannot remove the copy of the snapshot', 'Leftover');
+}
+
+/** What is left of the old director: its machine, what it was given, and what it wrote. */
+async function removeOld(
+  operation: Operation,
+  { zone, bucket }: { readonly zone: string; readonly bucket: string },
+  { old }: RestorePlan,
+  manifest: ReturnType<typeof zoneParts>,
+): Promise<void> {
+  const wanted = { bucket, key: manifestKey(zone), prefixes: [machineFolder(old.machine)] };
+  const parts = await operation.look('manifest.parts', wanted, `reading the parts of ${old.machine}`);
+  // What it was of an etcd went with that etcd.
+  const left = parts.filter(({ kind }) => !(ZONE_KINDS as readonly Kind[]).includes(kind));
+  await operation.pastReturn(NO_RETURN, async () => {
+    await operation.orDecide(`removing ${old.machine}`, async () => {
+      const stuck = await unwind(
+        // The machine first: what it was given lies in its way.
+        left.map((part) => undoOfPart(part, part.kind === 'instance' ? 2 : 1, zone)),
+        operation,
+      );
+      if (stuck.length > 0) throw failLeftover(operation, stuck, []);
+    });
+    await manifest.forget(parts.map(({ step }) => step));
+    await purgeEvidence(operation, zone, parts);
+  });
+}
+
+/** How long an etcd may be silent before it is taken for dead. */
+const DEAD_MS = 2 * MINUTE;
+
+/** A proven backup of what there is now; where nothing answers, a person says whether to go on without one. */
+async function saveWhatIsThere(
+  operation: Operation,
+  origin: BackupOrigin,
+  { zone, bucket }: { readonly zone: string; readonly bucket: string },
+): Promise<string | undefined> {
+  const silent = await silence(operation, zone);
+  if (silent === undefined) {
+    await backUp(operation, origin, bucket, 60 * MINUTE);
+    await operation.orDecide('proof', () =>
+      operation.asStep(
+        'proof',
+        () => prove(operation, { bucket, zone, backup: operation.id }, 60 * MINUTE),
+        'proving the safety backup',
+      ),
+    );
+    return operation.id;
+  }
+  const choice = await operation.ask({
+    id: 'no-safety-backup',
+    text: `etcd of ${origin.domain} does not answer (${silent}), so what is in it cannot be backed up first. Restore all the same?`.slice(
+      0,
+      500,
+    ),
+    choices: ['restore', 'abort'],
+    default: 'abort',
+  });
+  if (choice !== 'restore') throw declined('Nothing is restored over an etcd that could not be backed up');
+  return undefined;
+}
+
+/** Why etcd does not answer; `undefined` when it does. */
+async function silence(operation: Operation, zone: string): Promise<string | undefined> {
+  const what = 'etcd to answer, so that what is in it can be backed up';
+  const then = 'you are asked whether to go on';
+  try {
+    await operation.within('etcd.answers', {}, { what, then, giveUpMs: DEAD_MS, zone });
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
+    return reasonOf(error);
+  }
+}
+
+/** Written after every backup that can be restored: the restored etcd must not have it. */
+const leaveMark = (operation: Operation, zone: string) =>
+  operation.act('etcd.mark', { mark: operation.id }, 'marking the etcd of now', zone);

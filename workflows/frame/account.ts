@@ -1,10 +1,165 @@
-import { CancellationScope, condition, workflowInfo } from '@temporalio/workflow';
-import type { Decision, Explanation, Past, Progress, Question, StepView } from '../../domain/explain.ts';
+import {
+  CancellationScope,
+  condition,
+  isCancellation,
+  setCurrentDetails,
+  sleep,
+  upsertMemo,
+  upsertSearchAttributes,
+  workflowInfo,
+} from '@temporalio/workflow';
+import { LONGEST_MS } from '../../domain/durations.ts';
+import {
+  explanationText,
+  pausedBy,
+  type Decision,
+  type Explanation,
+  type Past,
+  type Progress,
+  type Question,
+  type StepView,
+  type Wait,
+} from '../../domain/explain.ts';
+import { markdownSummary } from '../../domain/markdown.ts';
 import type { OperationInput } from '../../domain/operations/row.ts';
-import { headlineOf, stateOf, youCan, type Phase, type Situation } from './headline.ts';
-import { Publication } from './publication.ts';
-import { StepLog } from './step-log.ts';
-import { Waits } from './waits.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
+import { hasEnded, type OperationState } from '../../domain/states.ts';
+
+/**
+ * Writes what an operation says about itself where it can be read while no worker answers: memo, current details, search
+ * attributes. Each publication costs history events, so only what has changed is written.
+ */
+class Publication {
+  #text = '';
+  #state: OperationState | undefined;
+
+  /** Written once at the start: what people filter by. */
+  announce({ type, actor, zone }: Pick<Explanation, 'type' | 'actor' | 'zone'>): void {
+    upsertSearchAttributes({
+      [SEARCH_ATTRIBUTES.operation]: [type],
+      [SEARCH_ATTRIBUTES.actor]: [actor],
+      ...(zone === undefined ? {} : { [SEARCH_ATTRIBUTES.zone]: [zone] }),
+    });
+  }
+
+  write(explanation: Explanation): void {
+    // Compared without escaping: which changes write the memo is part of recorded histories.
+    const text = explanationText(explanation, String);
+    if (text === this.#text) return;
+    this.#text = text;
+    setCurrentDetails(explanationText(explanation));
+    upsertMemo({ explain: explanation });
+    if (explanation.state === this.#state) return;
+    this.#state = explanation.state;
+    upsertSearchAttributes({ [SEARCH_ATTRIBUTES.state]: [explanation.state] });
+  }
+}
+
+const nowInStepLog = (): string => new Date().toISOString();
+
+/** How far each step is, as a person follows it. */
+class StepLog {
+  readonly #steps = new Map<string, StepView>();
+
+  get views(): readonly StepView[] {
+    return [...this.#steps.values()];
+  }
+
+  recall(steps: readonly StepView[]): void {
+    for (const view of steps) this.#steps.set(view.step, view);
+  }
+
+  /** One step stands for all that there are. */
+  sumUp(summary: string): void {
+    const { startedAt = nowInStepLog() } = this.views[0] ?? {};
+    this.#steps.clear();
+    this.note('so far', { state: 'done', summary, startedAt });
+  }
+
+  note(step: string, change: Partial<StepView> & Pick<StepView, 'state'>): void {
+    const known: StepView = this.#steps.get(step) ?? { step, summary: step, state: 'waiting' };
+    // Once a step runs again, how it ended before is history.
+    const { endedAt: _endedAt, error: _error, ...fresh } = known;
+    const before: Partial<StepView> = change.state === 'running' || change.state === 'done' ? fresh : known;
+    this.#steps.set(step, { step, summary: known.summary, ...before, ...timesOf(change, before), ...change });
+  }
+}
+
+function timesOf({ state }: Pick<StepView, 'state'>, { startedAt }: Partial<StepView>): Partial<StepView> {
+  if (state === 'waiting') return {};
+  return state === 'running' || state === 'undoing'
+    ? { startedAt: startedAt ?? nowInStepLog() }
+    : { endedAt: nowInStepLog() };
+}
+
+export interface WaitNote extends Omit<Wait, 'since'> {
+  /** After this long people are told: state `blocked`. */
+  readonly progressMs?: number | undefined;
+}
+
+/** What an operation waits for at this moment, and whether any of it takes longer than it should. */
+export class Waits {
+  readonly #open = new Set<Wait>();
+  readonly #changed: () => void;
+  #late = 0;
+
+  constructor(changed: () => void) {
+    this.#changed = changed;
+  }
+
+  get open(): readonly Wait[] {
+    return [...this.#open];
+  }
+  get areLate(): boolean {
+    return this.#late > 0;
+  }
+
+  /** Notes a wait while `body` runs; `change` says in other words what is waited for. */
+  async during<T>(
+    { progressMs, ...wait }: WaitNote,
+    body: (change: (what: string) => void) => Promise<T>,
+  ): Promise<T> {
+    let noted = { since: new Date().toISOString(), ...wait };
+    const note = (what: string) => {
+      this.#open.delete(noted);
+      noted = { ...noted, what };
+      this.#open.add(noted);
+      this.#changed();
+    };
+    note(wait.what);
+    try {
+      return await (progressMs === undefined
+        ? body(note)
+        : this.expecting(progressMs, wait.what, () => body(note)));
+    } finally {
+      this.#open.delete(noted);
+      this.#changed();
+    }
+  }
+
+  /** Runs `body`; when it takes longer than `progressMs`, people are told until it ends. */
+  async expecting<T>(progressMs: number, what: string, body: () => Promise<T>): Promise<T> {
+    const clock = new CancellationScope();
+    let isLate = false;
+    const alarm = clock.run(async () => {
+      await sleep(Math.min(progressMs, LONGEST_MS), {
+        summary: markdownSummary(`progress deadline of: ${what}`),
+      });
+      isLate = true;
+      this.#late += 1;
+      this.#changed();
+    });
+    alarm.catch((error: unknown) => {
+      if (!isCancellation(error)) throw error;
+    });
+    try {
+      return await body();
+    } finally {
+      if (isLate) this.#late -= 1;
+      clock.cancel();
+    }
+  }
+}
 
 const now = (): string => new Date().toISOString();
 
@@ -177,4 +332,44 @@ export class Account {
       await condition(() => this.#isStale);
     }
   }
+}
+
+/** Where an operation is on its way: at work, taking back what it did, or at its end. */
+export type Phase = 'running' | 'undoing' | 'done' | 'failed' | 'aborted';
+
+export interface Situation {
+  readonly phase: Phase;
+  readonly question: Explanation['question'];
+  readonly paused: Explanation['paused'];
+  readonly noReturn: Explanation['noReturn'];
+  /** What is being undone, and why. */
+  readonly undoing: string;
+  readonly waits: readonly Wait[];
+  /** True when something takes longer than it should. */
+  readonly isLate: boolean;
+}
+
+function stateOf({ phase, question, paused, waits, isLate }: Situation): OperationState {
+  if (hasEnded(phase)) return phase;
+  if (question !== undefined || isLate) return 'blocked';
+  if (phase === 'undoing') return phase;
+  return paused !== undefined || waits.length > 0 ? 'waiting' : 'running';
+}
+
+function headlineOf({ phase, question, paused, waits, undoing }: Situation): string {
+  if (question) return `asks: ${question.text}`;
+  if (paused) return `paused by ${pausedBy(paused)}`;
+  if (phase === 'undoing') return undoing;
+  if (waits.length > 0) return `waits for ${waits.map((wait) => wait.what).join(', ')}`;
+  return phase === 'running' ? 'at work' : phase;
+}
+
+/** While it undoes there is nothing to pause or abort, but there may be something to decide. */
+function youCan({ phase, question, paused, noReturn }: Situation): string[] {
+  if (hasEnded(phase)) return [];
+  const decide = question?.choices.map((choice) => `decide ${choice}`) ?? [];
+  if (phase === 'undoing') return decide;
+  const abort = noReturn === undefined ? ['abort'] : [];
+  if (question) return [...decide, ...abort];
+  return [paused ? 'resume' : 'pause', ...abort];
 }

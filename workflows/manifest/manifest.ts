@@ -1,6 +1,7 @@
 import { patched } from '@temporalio/workflow';
 import type { InputOf } from '../../domain/operations.ts';
 import { dependenciesOf, type PlannedStep } from '../../domain/plan.ts';
+import type { Amendment } from '../../domain/zone/amend.ts';
 import {
   manifestKey,
   type ManifestEntry,
@@ -9,6 +10,7 @@ import {
 } from '../../domain/zone/manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec.ts';
 import type { FailedEnd, Operation } from '../frame/operation.ts';
+import { untilReady } from '../frame/readiness.ts';
 import { madeBefore, type Begun, type Ledger, type Made } from '../frame/steps.ts';
 
 export interface ManifestWriter extends Ledger {
@@ -180,4 +182,26 @@ function openLedger(
       for (const step of gone) noted.delete(step);
     },
   };
+}
+
+/**
+ * Changes a part where it stands. It has no undo: until it is done the manifest says both what the part was and what it is to
+ * be, so that the next operation can take it either way.
+ */
+export async function amendPart(
+  operation: Operation,
+  manifest: Ledger,
+  amendment: Amendment,
+  summary: string,
+): Promise<void> {
+  const { step, kind, owner, plan } = amendment;
+  const amend = async () => {
+    manifest.note(amendment);
+    await manifest.written();
+    const ref = await operation.act('part.amend', amendment, summary);
+    await operation.orDecide(step, () => untilReady(operation, kind, { owner, plan }, ref));
+    manifest.note({ step, kind, owner, plan, ref });
+    await manifest.written();
+  };
+  await operation.asStep(step, amend, summary);
 }

@@ -12,9 +12,8 @@ import { approve } from '../frame/approval.ts';
 import { planned } from '../frame/plan.ts';
 import { runOperation } from '../frame/run-operation.ts';
 import { applyPlan } from '../frame/steps.ts';
-import { amendPart } from '../manifest/amend.ts';
-import { zoneParts } from '../manifest/manifest.ts';
-import { registerBorder } from './border-registration.ts';
+import { amendPart, zoneParts } from '../manifest/manifest.ts';
+import { registerBorder } from './border.ts';
 import { lookAtMachine } from './remove-machine.ts';
 import { replaceInSlot } from './replace-in-slot.ts';
 

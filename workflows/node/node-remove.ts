@@ -2,7 +2,7 @@ import { operations } from '../../domain/operations.ts';
 import { approve } from '../frame/approval.ts';
 import { planned } from '../frame/plan.ts';
 import { runOperation } from '../frame/run-operation.ts';
-import { refuseBelowQuorum } from './director-leaves.ts';
+import { refuseBelowQuorum } from './director-joins.ts';
 import { lookAtMachine, removalText, removeMachine, type NodeRemoveResult } from './remove-machine.ts';
 
 /**

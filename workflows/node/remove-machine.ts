@@ -1,26 +1,27 @@
+import { TemporalFailure } from '@temporalio/workflow';
 import type { NodeSeen } from '../../activities/looks/nodes.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
+import { reasonOf } from '../../domain/reasons/failure.ts';
 import type { Kind } from '../../domain/resources/index.ts';
+import { blockedText } from '../../domain/zone/drain.ts';
 import { ofMachine } from '../../domain/zone/machine-names.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/manifest.ts';
 import { drainSteps, NO_RETURN, type RemovePlan } from '../../domain/zone/remove.ts';
-import { blockedText } from '../../domain/zone/drain.ts';
 import { scheduleLook } from '../frame/activities.ts';
+import { gaveUpAfter } from '../frame/failure-types.ts';
+import type { Operation } from '../frame/operation.ts';
+import { declined } from '../frame/questions.ts';
+import { LOOK } from '../frame/retries.ts';
+import { applyPlan } from '../frame/steps.ts';
+import { zoneParts } from '../manifest/manifest.ts';
+import { purgeEvidence } from '../manifest/parts.ts';
 import { leadAway } from './border.ts';
-import { leaveEtcd, refuseBelowQuorum } from './director-leaves.ts';
+import { leaveEtcd, refuseBelowQuorum } from './director-joins.ts';
 import { drainNode } from './drain.ts';
 import { isAlive, takeFromDead } from './machine.ts';
-import { areBack, notBack, strengthOf, type Strength } from './strength.ts';
 import { orTerminate } from './or-terminate.ts';
-import { gaveUpAfter } from '../frame/failure-types.ts';
-import { LOOK } from '../frame/retries.ts';
-import { zoneParts } from '../manifest/manifest.ts';
-import type { Operation } from '../frame/operation.ts';
-import { purgeEvidence } from '../manifest/parts.ts';
 import { unmake } from './unmake-machine.ts';
-import { declined } from '../frame/questions.ts';
-import { applyPlan } from '../frame/steps.ts';
 
 export interface NodeRemoveResult {
   readonly zone: string;
@@ -154,4 +155,56 @@ async function mayLose(
     default: 'abort',
   });
   if (choice !== 'delete') throw declined(`Pods without a controller stay: ${lost.join(', ')}`);
+}
+
+/** Instances that are routed, by service. */
+export type Strength = Readonly<Record<string, number>>;
+
+interface Place {
+  readonly zone: string;
+  readonly machine: string;
+}
+
+/** How strong services are while their instances on the machine still serve. */
+async function strengthOf(
+  operation: Operation,
+  { zone, machine }: Place,
+  services: readonly string[],
+): Promise<Strength> {
+  if (services.length === 0) return {};
+  const summary = `looking how strong the services of ${machine} are`;
+  const found = await operation.look('services.look', { services }, summary, zone);
+  return Object.fromEntries(
+    Object.entries(found).map(([service, { generations }]) => [
+      service,
+      generations.reduce((sum, { announced }) => sum + announced, 0),
+    ]),
+  );
+}
+
+const backAgain = (operation: Operation, { zone }: Place, strength: Strength, giveUpMs: number) =>
+  operation.within(
+    'services.routed',
+    { strength },
+    {
+      what: `${Object.keys(strength).join(', ')} to be back at full strength`,
+      then: 'a person decides: wait, terminate the machine all the same, or abort',
+      ...{ giveUpMs, zone },
+    },
+  );
+
+/** Waits until services serve elsewhere as they did; false when the machine shall go before that. */
+async function areBack(operation: Operation, place: Place, strength: Strength): Promise<boolean> {
+  return orTerminate(operation, place.machine, () => backAgain(operation, place, strength, 10 * MINUTE));
+}
+
+/** Which services are not back once the machine is gone, which frees what was still on it. */
+async function notBack(operation: Operation, place: Place, strength: Strength): Promise<string | undefined> {
+  try {
+    await backAgain(operation, place, strength, 3 * MINUTE);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof TemporalFailure)) throw error;
+    return reasonOf(error);
+  }
 }

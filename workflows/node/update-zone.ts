@@ -1,19 +1,18 @@
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { UpdateOutline } from '../../domain/zone/update.ts';
+import { WAVE } from '../../domain/zone/waves.ts';
 import { approve } from '../frame/approval.ts';
 import type { Operation } from '../frame/operation.ts';
 import { doPart } from '../frame/parts.ts';
 import { outlined, partAt } from '../frame/plan.ts';
 import { runOperation } from '../frame/run-operation.ts';
 import { goOn, isLong, sumUp } from '../frame/runs.ts';
-import { amendPart } from '../manifest/amend.ts';
-import { zoneParts } from '../manifest/manifest.ts';
 import { BEFORE_WAVE, joinWave } from '../manifest/joins.ts';
+import { amendPart, zoneParts } from '../manifest/manifest.ts';
+import { relabel } from './label-node.ts';
 import { joinMachine } from './node-join.ts';
 import { lookAtMachine, removeMachine } from './remove-machine.ts';
 import { replaceInSlot } from './replace-in-slot.ts';
-import { relabel } from './label-node.ts';
-import { WAVE } from '../../domain/zone/waves.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;

@@ -3,6 +3,8 @@ import { DRAIN_SECONDS } from '../../domain/discovery/values.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { inlineServices } from '../../domain/operations/deprecated-inputs.ts';
 import { changedBy, type ApplyOutline, type Removal } from '../../domain/services/apply.ts';
+import { instancesText } from '../../domain/services/instances.ts';
+import type { Generation } from '../../domain/services/record.ts';
 import { scheduleAct } from '../frame/activities.ts';
 import { approve } from '../frame/approval.ts';
 import type { Operation } from '../frame/operation.ts';
@@ -13,10 +15,10 @@ import { goOn } from '../frame/runs.ts';
 import { inBatches, recordedOf } from '../manifest/services.ts';
 import { adjustService } from './adjust.ts';
 import { servicesKeeper, type ServicesKeeper } from './record.ts';
-import { refuseAutoscalers } from './refuse.ts';
-import { removeService } from './remove.ts';
+import { ended } from './retire.ts';
 import { rollService, type RollResult } from './roll.ts';
-import { correctRecord, plainly } from './rolling-service-update.ts';
+import { correctRecord, plainly, refuseAutoscalers } from './rolling-service-update.ts';
+import { drained, thawed, type Patience } from './waits.ts';
 
 export interface ApplyServicesResult {
   readonly zone: string;
@@ -143,5 +145,27 @@ async function removeOne(
   await operation.pastReturn(`${service} is being removed`, async () => {
     await removeService(operation, { zone, service, options }, generations, drainSeconds);
     await keeper.note({ [service]: null });
+  });
+}
+
+/**
+ * Takes a service away: unknown to routers, drained, stopped. It goes forward only: begun again, it ends what was begun.
+ */
+async function removeService(
+  operation: Operation,
+  patience: Patience,
+  generations: readonly Generation[],
+  drainSeconds: number,
+): Promise<void> {
+  const { zone, service } = patience;
+  const text = generations.map((one) => instancesText(service, one)).join(', ');
+  await operation.asStep(`remove ${service}`, async () => {
+    await thawed(operation, patience);
+    await operation.act('service.undefine', { service }, `letting routers forget ${service}`, zone);
+    await drained(operation, patience, generations, drainSeconds);
+    await operation.act('service.stop', { service }, `stopping ${text}`, zone);
+    await ended(operation, patience, generations);
+    const stopped = generations.map(({ generation }) => generation);
+    await operation.act('service.settle', { service, stopped }, `forgetting ${service}`, zone);
   });
 }

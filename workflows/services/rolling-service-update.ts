@@ -1,16 +1,16 @@
+import { ApplicationFailure } from '@temporalio/workflow';
 import type { FoundService } from '../../activities/services/found.ts';
 import { operations } from '../../domain/operations.ts';
+import { isSame } from '../../domain/same.ts';
 import { isRoll, wishHash } from '../../domain/services/change.ts';
 import { instancesText } from '../../domain/services/instances.ts';
 import { generationsOf, type RecordedService, type Running } from '../../domain/services/record.ts';
-import { isSame } from '../../domain/same.ts';
 import { approve } from '../frame/approval.ts';
 import { planned } from '../frame/plan.ts';
-import { sideBySide } from '../frame/side-by-side.ts';
 import { runOperation } from '../frame/run-operation.ts';
+import { sideBySide } from '../frame/side-by-side.ts';
 import { adjustService } from './adjust.ts';
 import { servicesKeeper, type Recorded, type ServicesKeeper } from './record.ts';
-import { refuseAutoscalers } from './refuse.ts';
 import { rollService, type RollResult } from './roll.ts';
 
 /** Brings one service to a specification without a lost request: by new instances, or by more or fewer of the same. */
@@ -73,4 +73,13 @@ function correctionOf(recorded: RecordedService, found: FoundService): Recorded 
   if (isSame(generations, recorded.generations) && isSame(definition, recorded.definition)) return undefined;
   if (generations.length === 0) return null;
   return { ...recorded, definition: definition ?? recorded.definition, generations };
+}
+
+/** Autoscalers would start and stop instances while a roll counts them. */
+export function refuseAutoscalers(service: string, { autoscalers }: FoundService): void {
+  if (autoscalers.length === 0) return;
+  throw ApplicationFailure.nonRetryable(
+    `Cannot roll "${service}": HorizontalPodAutoscaler ${autoscalers.map((name) => `"${name}"`).join(', ')} scales its instances; remove it and set num_instances`,
+    'GateFailed',
+  );
 }

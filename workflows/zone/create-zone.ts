@@ -1,18 +1,21 @@
 import { ApplicationFailure, patched } from '@temporalio/workflow';
+import { DAY, MINUTE } from '../../domain/durations.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
+import { nodeName } from '../../domain/pki/facts.ts';
 import { dependenciesOf, mustRef, type PlannedStep, type Refs } from '../../domain/plan.ts';
-import type { ZonePlan } from '../../domain/zone/plan.ts';
+import type { ObjectRef } from '../../domain/zone/initial-resources.ts';
 import { manifestKey, type PartRef } from '../../domain/zone/manifest.ts';
+import { delegationRecord } from '../../domain/zone/naming.ts';
+import type { DelegationGate, HealthGate, ZonePlan } from '../../domain/zone/plan.ts';
+import { FIRST_WORKERS, hasWaves, WAVE, type Later } from '../../domain/zone/waves.ts';
 import { approve } from '../frame/approval.ts';
-import { manifestWriter } from '../manifest/manifest.ts';
 import type { Operation } from '../frame/operation.ts';
 import { outlined, partAt, planned } from '../frame/plan.ts';
 import { runOperation } from '../frame/run-operation.ts';
-import { applyPlan } from '../frame/steps.ts';
-import { deepHealth, delegated } from './gates.ts';
-import { FIRST_WORKERS, hasWaves, WAVE, type Later } from '../../domain/zone/waves.ts';
 import { goOn, sumUp } from '../frame/runs.ts';
+import { applyPlan } from '../frame/steps.ts';
 import { BEFORE_WAVE, joinWave } from '../manifest/joins.ts';
+import { manifestWriter } from '../manifest/manifest.ts';
 
 export interface CreateZoneResult {
   readonly zone: string;
@@ -133,3 +136,93 @@ const publicAddresses = ({ gates }: ZonePlan, refs: Refs): string[] =>
   gates
     .flatMap((gate) => (gate.gate === 'health' ? Object.values(gate.publicNames) : []))
     .map((step) => mustRef(refs, step, 'publicIp'));
+
+/** Waits until the world finds the zone's name servers; days, if a person has to add the records. */
+async function delegated(operation: Operation, plan: ZonePlan, refs: Refs): Promise<void> {
+  for (const gate of plan.gates.filter((one): one is DelegationGate => one.gate === 'delegation')) {
+    const nameServers = mustRef(refs, gate.nameServersOf, 'nameServers');
+    await operation.waitFor(
+      'dns.delegated',
+      { domain: gate.domain, nameServers },
+      {
+        ...(gate.byHand
+          ? {
+              what: `whoever keeps the records of ${gate.parent} to add these of ${gate.domain}`,
+              toAdd: [delegationRecord(gate.domain, nameServers)],
+            }
+          : { what: `${gate.parent} to delegate ${gate.domain}` }),
+        giveUpMs: 7 * DAY,
+        progressMs: 15 * MINUTE,
+      },
+    );
+  }
+}
+
+/** Real requests, from inside the zone: etcd, API server, controllers, nodes, the router, and a pod that answers and finds names. */
+async function deepHealth(operation: Operation, plan: ZonePlan, refs: Refs) {
+  const { zone, hash, gates } = plan;
+  const gate = gates.find((one): one is HealthGate => one.gate === 'health');
+  const members = gate?.etcdEndpoints.length ?? 1;
+  const nodes = (gate?.nodes ?? []).map((step) => {
+    const instanceId = mustRef(refs, step);
+    return { instanceId, node: nodeName({ instanceId, role: 'worker' }) };
+  });
+  const until = (what: string) => ({ what, zone });
+  await operation.together(
+    () => operation.waitFor('etcd.health', { members }, until('etcd to take and give back a value')),
+    () => operation.waitFor('apiserver.ready', {}, until('the API server to be ready')),
+    () => operation.waitFor('components.ready', {}, until('controller-manager and scheduler')),
+    () => operation.waitFor('discovery.loaded', { revision: 0 }, until('the router to answer')),
+    ...nodes.map(
+      (node) => () => operation.waitFor('node.ready', node, until(`node ${node.node} to be ready`)),
+    ),
+  );
+  // First, so that a pod answers under the zone's own network policies.
+  await applyInitialResources(operation, plan);
+  const names = Object.keys(gate?.publicNames ?? {});
+  const probe = { name: `health-${hash.slice(0, 8)}`, names };
+  const answered = await operation.waitFor('pod.answers', probe, { what: 'a pod to answer', zone });
+  await operation.act('pod.remove', { name: probe.name }, 'removing the pod that answered', zone);
+  return answered;
+}
+
+/** Applies what a zone begins with, in the order of its file, and waits until each part of it is ready. */
+async function applyInitialResources(operation: Operation, plan: ZonePlan): Promise<void> {
+  const { zone, bucket, resources = [] } = plan;
+  for (const { name, digest, stages } of resources) {
+    const until = { what: `${name} to be ready`, giveUpMs: 20 * MINUTE, progressMs: 5 * MINUTE, zone };
+    const byReference = async (count: number) => {
+      for (let stage = 0; stage < count; stage++) {
+        const ref = { bucket, digest, stage };
+        const { awaited } = await operation.act('resources.apply', ref, `applying ${name}`, zone);
+        if (awaited > 0) await operation.waitFor('resources.ready', ref, until);
+      }
+    };
+    // For a border of 0.2.0, and in the histories of that release: the objects travel in payloads.
+    const inline = async () => {
+      const objects = await applied(operation, { zone, bucket, name, digest });
+      if (objects.length > 0) await operation.waitFor('objects.ready', { objects }, until);
+    };
+    const body = stages === undefined ? inline : () => byReference(stages);
+    await operation.asStep(`resources/${name}`, body, `applying ${name}`);
+  }
+}
+
+/** Returns what takes a while to be ready. */
+async function applied(
+  operation: Operation,
+  { zone, bucket, name, digest }: { zone: string; bucket: string; name: string; digest: string },
+): Promise<ObjectRef[]> {
+  const awaited: ObjectRef[] = [];
+  for (let from: number | undefined = 0; from !== undefined;) {
+    const page: { namespace: string; objects: readonly string[]; next?: number } = await operation.look(
+      'resources.page',
+      { bucket, digest, from },
+      `reading ${name}`,
+    );
+    const { next, ...objects } = page;
+    awaited.push(...(await operation.act('objects.apply', objects, `applying ${name}`, zone)));
+    from = next;
+  }
+  return awaited;
+}

@@ -1,16 +1,23 @@
-import { patched } from '@temporalio/workflow';
+import { ApplicationFailure, patched, sleep } from '@temporalio/workflow';
+import { clusterProblems } from '../../domain/cluster.ts';
+import { MINUTE } from '../../domain/durations.ts';
+import type { FailureType } from '../../domain/errors.ts';
+import { moment } from '../../domain/moment.ts';
 import { operations, type InputOf, type Part } from '../../domain/operations.ts';
-import { mustBeRecreatable } from '../../domain/zone/cluster-made.ts';
 import type { UpgradePlan } from '../../domain/upgrade.ts';
-import { approve } from '../frame/approval.ts';
+import { mustBeRecreatable } from '../../domain/zone/cluster-made.ts';
+import type { ZoneFacts } from '../../domain/zone/facts.ts';
+import type { ObjectRef } from '../../domain/zone/initial-resources.ts';
+import { unseenText, type StillLed } from '../../domain/zone/still-led.ts';
+import { approve, questionKey } from '../frame/approval.ts';
 import { clusterMadeBy } from '../frame/cluster-made.ts';
 import type { Operation } from '../frame/operation.ts';
 import { doPart, undoneBy } from '../frame/parts.ts';
 import { planned } from '../frame/plan.ts';
+import { declined } from '../frame/questions.ts';
 import { runOperation } from '../frame/run-operation.ts';
 import { goOn } from '../frame/runs.ts';
-import { mayGo } from './may-go.ts';
-import { staysHealthy } from './soak.ts';
+import { clusterOf, objectProblems } from './look.ts';
 
 export interface UpgradeZoneResult {
   readonly zone: string;
@@ -111,4 +118,115 @@ async function bringServices(
     });
     applied = services;
   }
+}
+
+/** Upgrades that began before asked without a look at the names. */
+const LOOKS_AT_NAMES = 'upgrade-looks-at-names';
+
+/**
+ * Whether the old zone of an upgrade is to be destroyed. Who approves while names lead to it is asked again.
+ *
+ * @throws {ApplicationFailure} `Declined` where everything is to go back
+ */
+async function mayGo(
+  operation: Operation,
+  { bucket, names }: InputOf<'UpgradeZone'>,
+  plan: UpgradePlan,
+): Promise<boolean> {
+  const { zone, to, hash } = plan;
+  const made = await clusterMadeBy(zone);
+  const lost = made === undefined ? 'nobody there can tell' : made.kept;
+  const look = async (): Promise<StillLed> =>
+    patched(LOOKS_AT_NAMES)
+      ? operation.look('names.led', { bucket, zone, names }, `looking which names lead to ${zone}`)
+      : { names: [] };
+  for (let round = 1, led = await look(); ; round++) {
+    const choice = await operation.ask({
+      id: `destroy-${questionKey(hash)}${round === 1 ? '' : `-${round}`}`,
+      text: questionText(plan, led, lost),
+      choices: ['approve', 'keep', 'roll-back'],
+      default: 'keep',
+    });
+    if (choice === 'roll-back') throw declined(`${to} shall not take the place of ${zone}`);
+    if (choice !== 'approve') return false;
+    led = await look();
+    if (led.names.length === 0) return true;
+  }
+}
+
+function questionText({ zone, to, domain }: UpgradePlan, led: StillLed, lost: string | undefined): string {
+  const unseen = unseenText(zone, led);
+  return [
+    led.names.length === 0
+      ? `${to} ${unseen === undefined ? 'serves and ' : ''}is healthy.`
+      : `${to} is healthy, but names still lead to ${zone}: ${led.names.join(', ')}. Lead them to border.${domain} first.`,
+    `Destroy ${zone}?`,
+    ...(unseen === undefined ? [] : [`The ${unseen}.`]),
+    ...(lost === undefined ? [] : [`Volumes that nobody has declared recreatable: ${lost}`]),
+  ].join(' ');
+}
+
+/** One that is ill recovers within this time, as after the loss of a machine, or has failed. */
+const RECOVERY_MS = 5 * MINUTE;
+const AGAIN_MS = 20_000;
+/** Between looks at one that is well: some ten of them, and never more seldom than this. */
+const SELDOM_MS = 5 * MINUTE;
+
+/** Upgrades that began before did not look at what the zone had begun with. */
+const WATCHES_RESOURCES = 'soak-watches-resources';
+
+/** A zone, and what it was created from. */
+interface Watched {
+  readonly zone: string;
+  readonly facts: ZoneFacts;
+}
+
+/**
+ * Looks at everything in a zone until a moment and once more then. Asks about one that is ill for too long.
+ *
+ * @param until milliseconds since the epoch; one that has passed asks for no more than that it is healthy now
+ * @param between called between two looks
+ */
+async function staysHealthy(
+  operation: Operation,
+  { zone, facts }: Watched,
+  until: number,
+  between: () => Promise<void> = async () => undefined,
+): Promise<void> {
+  const objects = await lastingIn(operation, facts);
+  const what = `watch ${zone}`;
+  const pauseMs = Math.min(Math.max((until - Date.now()) / 10, AGAIN_MS), SELDOM_MS);
+  const summary = `${zone} to be healthy${until > Date.now() ? ` until ${moment(new Date(until).toISOString())}` : ''}`;
+  const watch = async () => {
+    for (let wellAt = Date.now(); ;) {
+      await operation.gate();
+      const ofCluster = clusterProblems(await clusterOf(zone, { onlyIll: true }));
+      const problems = [...ofCluster, ...(await objectProblems(zone, objects))];
+      const now = Date.now();
+      if (problems.length === 0) wellAt = now;
+      else if (now - wellAt >= RECOVERY_MS) throw unhealthy(zone, problems);
+      if (problems.length === 0 && now >= until) return;
+      if (problems.length === 0) await between();
+      await sleep(problems.length > 0 ? AGAIN_MS : Math.min(pauseMs, until - now), {
+        summary: `waiting for ${summary}`,
+      });
+    }
+  };
+  await operation.orDecide(what, () =>
+    operation.asStep(what, () => operation.account.during({ what: summary }, watch), summary),
+  );
+}
+
+async function lastingIn(
+  operation: Operation,
+  { bucket, resources = [] }: ZoneFacts,
+): Promise<readonly ObjectRef[]> {
+  if (resources.length === 0 || !patched(WATCHES_RESOURCES)) return [];
+  const digests = resources.map(({ digest }) => digest);
+  return operation.look('resources.lasting', { bucket, digests }, 'reading what the zone has begun with');
+}
+
+function unhealthy(zone: string, problems: readonly string[]): ApplicationFailure {
+  const type: FailureType = 'GateFailed';
+  return ApplicationFailure.nonRetryable(`${zone} is not healthy: ${problems.join('; ')}`, type);
 }

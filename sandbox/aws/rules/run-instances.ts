@@ -2,17 +2,22 @@
  * Launches: what AWS checks first, the emulator's record, then a machine.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RunInstances.html
  */
-import { rootDevice } from '../block-devices.ts';
-import { AwsError, ec2Answer, tagSpecification } from '../call.ts';
-import type { Call, Next, Rule } from '../call.ts';
-import { freeElasticAddress } from '../addresses.ts';
-import type { StoredImage } from '../images.ts';
+import { claimAddress, freeElasticAddress } from '../addresses.ts';
+import {
+  AwsError,
+  deleteParams,
+  ec2Answer,
+  listOf,
+  structuresOf,
+  tagSpecification,
+  type Call,
+  type Next,
+  type Rule,
+} from '../call.ts';
+import { ROOT_GIB, type StoredImage } from '../images.ts';
 import { presentInstance } from '../instance-view.ts';
-import { claimType } from '../launch-type.ts';
-import { placeByInterface, placeInSubnet, refuseForeignGroups } from '../launch-place.ts';
 import type { World } from '../world.ts';
-import { itemsOf, textOf } from '../xml.ts';
-import type { XmlObject } from '../xml.ts';
+import { itemsOf, objectOf, textOf, type XmlObject } from '../xml.ts';
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html: limit of the raw data. */
 const MOST_USER_DATA = 16 * 1024;
@@ -120,4 +125,146 @@ async function tagInterface(world: World, params: URLSearchParams, interfaceId: 
     [`Tag.${i + 1}.Value`, value] as const,
   ]);
   await world.emulator.ec2('CreateTags', { 'ResourceId.1': interfaceId, ...Object.fromEntries(named) });
+}
+
+// Volumes that a launch asks for.
+
+/** Writes the root volume's mapping out in full; answers whether it is encrypted. */
+function rootDevice(params: URLSearchParams, image: StoredImage): boolean {
+  const mappings = structuresOf(params, 'BlockDeviceMapping');
+  if (!mappings.some((each) => each.get('DeviceName') === image.rootDeviceName)) {
+    mappings.unshift(new Map([['DeviceName', image.rootDeviceName]]));
+  }
+  let encrypted = image.encrypted;
+  const made = ['Ebs.VolumeSize', 'Ebs.SnapshotId', 'NoDevice', 'VirtualName'];
+  for (const mapping of mappings) {
+    if (mapping.get('DeviceName') === image.rootDeviceName) continue;
+    if (made.some((name) => mapping.has(name)))
+      throw new AwsError(
+        'Unsupported',
+        'The sandbox launches machines with their root volume: attach one that is there to an instance that runs',
+      );
+    throw new AwsError('MissingParameter', 'The request must contain the parameter size or snapshotId');
+  }
+  deleteParams(params, 'BlockDeviceMapping');
+  mappings.forEach((mapping, i) => {
+    if (mapping.get('DeviceName') === image.rootDeviceName) {
+      if (Number(mapping.get('Ebs.VolumeSize') ?? ROOT_GIB) < Number(ROOT_GIB)) {
+        const message = `Volume is smaller than snapshot '${image.snapshotId}', expect size >= ${ROOT_GIB}GB`;
+        throw new AwsError('InvalidBlockDeviceMapping', message);
+      }
+      encrypted ||= mapping.get('Ebs.Encrypted') === 'true';
+      mapping.set('Ebs.Encrypted', String(encrypted));
+      mapping.delete('Ebs.SnapshotId');
+    }
+    // Volumes beside the root's stay by themselves: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/preserving-volumes-on-termination.html
+    const goes = String(mapping.get('DeviceName') === image.rootDeviceName);
+    const values = new Map([['Ebs.VolumeSize', ROOT_GIB], ['Ebs.DeleteOnTermination', goes], ...mapping]);
+    // The emulator loses the IOPS, and then refuses types that must have some.
+    if (values.get('Ebs.VolumeType')?.startsWith('io') === true) values.delete('Ebs.VolumeType');
+    for (const [name, value] of values) params.set(`BlockDeviceMapping.${i + 1}.${name}`, value);
+  });
+  return encrypted;
+}
+
+// Where a launched instance comes to lie: subnet, address, interface and security groups.
+
+/**
+ * Writes the launch as one with an interface of its own, whose address is chosen or checked here: the emulator
+ * knows only some of the addresses in use, and would not give this one back.
+ */
+async function placeInSubnet(world: World, params: URLSearchParams): Promise<void> {
+  const nic = 'NetworkInterface.1.';
+  for (const name of ['SubnetId', 'PrivateIpAddress']) {
+    const value = params.get(name);
+    params.delete(name);
+    if (value !== null) params.set(nic + name, value);
+  }
+  listOf(params, 'SecurityGroupId').forEach((id, i) => params.set(`${nic}SecurityGroupId.${i + 1}`, id));
+  deleteParams(params, 'SecurityGroupId');
+  params.delete(`${nic}AssociatePublicIpAddress`);
+  const subnetId = params.get(`${nic}SubnetId`);
+  if (subnetId === null)
+    throw new AwsError('VPCIdNotSpecified', 'No default VPC for this user. Name a subnet.');
+  const wanted = params.get(`${nic}PrivateIpAddress`) ?? undefined;
+  params.set(`${nic}PrivateIpAddress`, await claimAddress(world, subnetId, wanted));
+  params.set(`${nic}DeviceIndex`, '0');
+  params.set(`${nic}AssociatePublicIpAddress`, 'false');
+  if (!params.has(`${nic}DeleteOnTermination`)) params.set(`${nic}DeleteOnTermination`, 'true');
+}
+
+/** An interface that is there already decides the Availability Zone. */
+async function placeByInterface(world: World, params: URLSearchParams): Promise<void> {
+  const id = params.get('NetworkInterface.1.NetworkInterfaceId') ?? '';
+  const found = await world.read('DescribeNetworkInterfaces', { 'NetworkInterfaceId.1': id });
+  const [nic] = itemsOf(found, 'networkInterfaceSet');
+  if (textOf(nic, 'status') === 'in-use') {
+    throw new AwsError('InvalidNetworkInterface.InUse', `Interface: [${id}] in use.`);
+  }
+  params.set('Placement.AvailabilityZone', textOf(nic, 'availabilityZone') ?? '');
+}
+
+async function refuseForeignGroups(world: World, params: URLSearchParams): Promise<void> {
+  const subnetId = params.get('NetworkInterface.1.SubnetId');
+  const groups = [...params]
+    .filter(([name]) => /(^|\.)SecurityGroupId\.\d+$/.test(name))
+    .map(([, value]) => value);
+  if (groups.length === 0 || subnetId === null) return;
+  const ids = Object.fromEntries(groups.map((id, i) => [`GroupId.${i + 1}`, id]));
+  const found = itemsOf(await world.read('DescribeSecurityGroups', ids), 'securityGroupInfo');
+  const [subnet] = itemsOf(await world.read('DescribeSubnets', { 'SubnetId.1': subnetId }), 'subnetSet');
+  const foreign = found.find((group) => group['vpcId'] !== subnet?.['vpcId']);
+  if (foreign === undefined) return;
+  const message = `Security group ${textOf(foreign, 'groupId')} and subnet ${subnetId} belong to different networks.`;
+  throw new AwsError('InvalidParameter', message);
+}
+
+/*
+ * Which instance types can be launched: for the image's architecture, where they are offered, within the quota.
+ * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/troubleshooting-launch.html
+ */
+
+/** Answers how many vCPUs the machine has, and how many disks. @throws {AwsError} where there can be no such machine */
+async function claimType(world: World, params: URLSearchParams, image: StoredImage) {
+  const type = params.get('InstanceType') ?? 'm1.small';
+  const [known] = itemsOf(
+    await world.read('DescribeInstanceTypes', { 'InstanceType.1': type }),
+    'instanceTypeSet',
+  );
+  if (known === undefined)
+    throw new AwsError('InvalidParameterValue', `Invalid value '${type}' for InstanceType.`);
+  const architectures = objectOf(objectOf(known, 'processorInfo'), 'supportedArchitectures')['item'];
+  if (![architectures].flat().includes(image.architecture)) {
+    const message = `The architecture '${String(architectures)}' of the specified instance type does not match the architecture '${image.architecture}' of the specified AMI.`;
+    throw new AwsError('InvalidParameterValue', message);
+  }
+  await refuseWhereNotOffered(world, type, await zoneOf(world, params));
+  const vCpus = Number(textOf(known, 'vCpuInfo', 'defaultVCpus') ?? '1');
+  const running = world.instances.all.filter(({ state }) => state === 'pending' || state === 'running');
+  const used = running.reduce((sum, record) => sum + record.vCpus, 0);
+  if (used + vCpus > world.quotas.vCpus) {
+    const message = `You have requested more vCPU capacity than your current vCPU limit of ${world.quotas.vCpus} allows for the instance bucket that the specified instance type belongs to.`;
+    throw new AwsError('VcpuLimitExceeded', message);
+  }
+  const [disks] = itemsOf(objectOf(known, 'instanceStorageInfo'), 'disks');
+  return { vCpus, disks: Number(textOf(disks, 'count') ?? 0) };
+}
+
+/** An interface that is there already decides it, or else the subnet. */
+async function zoneOf(world: World, params: URLSearchParams): Promise<string> {
+  const zone = params.get('Placement.AvailabilityZone');
+  if (zone !== null) return zone;
+  const subnetId = params.get('NetworkInterface.1.SubnetId') ?? '';
+  const found = await world.read('DescribeSubnets', { 'SubnetId.1': subnetId });
+  return textOf(itemsOf(found, 'subnetSet')[0], 'availabilityZone') ?? '';
+}
+
+async function refuseWhereNotOffered(world: World, type: string, zone: string): Promise<void> {
+  const found = await world.read('DescribeInstanceTypeOfferings', {
+    ...{ LocationType: 'availability-zone', 'Filter.1.Name': 'instance-type', 'Filter.1.Value.1': type },
+  });
+  const zones = itemsOf(found, 'instanceTypeOfferingSet').map((each) => textOf(each, 'location') ?? '');
+  if (zones.includes(zone)) return;
+  const message = `Your requested instance type (${type}) is not supported in your requested Availability Zone (${zone}). Please retry your request by not specifying an Availability Zone or choosing ${zones.join(', ')}.`;
+  throw new AwsError('Unsupported', message);
 }

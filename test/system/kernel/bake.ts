@@ -5,7 +5,7 @@ import { bundleAgents } from '../../../clients/recipes/bundle-agents.ts';
 import { packRecipe } from '../../../clients/recipes/pack.ts';
 import { uploadRecipe } from '../../../clients/recipes/upload.ts';
 import { bakeResultKey } from '../../../domain/archive.ts';
-import { bakeResultSchema } from '../../../domain/bake-result.ts';
+import { bakeResultSchema } from '../../../domain/image/bake.ts';
 import { BUILTIN_RECIPE } from '../../../domain/recipe.ts';
 import { bakeUserData } from '../../../machine/bake-user-data.ts';
 import { obtain, SANDBOX_KUBERNETES, type ToolName } from '../../../toolchain/index.ts';
