@@ -1,7 +1,7 @@
-import type { EffectSettings } from './frame/effect-types.ts';
-import type { RoleSettings } from './effects/role.ts';
-import type { StoreSettings } from './effects/store-document.ts';
-import type { Dns } from '../domain/dns.ts';
+import type { EffectSettings } from './runtime/handler-types.ts';
+import type { RoleSettings } from './iam/role-handlers.ts';
+import type { StoreSettings } from './store/document-handler.ts';
+import type { Dns } from '../domain/network/dns.ts';
 
 export interface ActivitySettings extends EffectSettings, StoreSettings, RoleSettings {
   /** A request that takes longer has an unknown outcome, milliseconds. */

@@ -1,6 +1,6 @@
 import type { S3Client } from '@aws-sdk/client-s3';
-import type { EtcdAccess } from './cloud/etcd.ts';
-import type { KubernetesAccess } from './cloud/kubernetes.ts';
+import type { EtcdAccess } from './cloud/etcd/client.ts';
+import type { KubernetesAccess } from './cloud/kubernetes/client.ts';
 import type { ScratchSettings } from './etcd/scratch.ts';
 
 /** What the worker of a zone reaches from its border. */

@@ -1,18 +1,18 @@
 import type { ZONE_KINDS } from '../domain/resources/index.ts';
-import { backupActs } from './acts/backup.ts';
-import { bootstrapActs } from './acts/bootstrap.ts';
-import { catchUpActs } from './acts/catch-up.ts';
-import { clusterMadeActs } from './acts/cluster-made.ts';
-import { etcdActs, etcdMemberActs } from './acts/etcd.ts';
-import { initialResourceActs, storedResourceActs } from './acts/initial-resources.ts';
-import { nodeActs } from './acts/nodes.ts';
-import { podActs } from './acts/pods.ts';
-import { restoredActs } from './acts/restored.ts';
-import { serviceActs } from './acts/services.ts';
-import { etcdOf } from './cloud/etcd.ts';
+import { backupActs } from './etcd/backup-mutations.ts';
+import { bootstrapActs } from './zone/bootstrap-mutations.ts';
+import { catchUpActs } from './zone/catch-up-mutations.ts';
+import { clusterMadeActs } from './zone/cluster-resource-mutations.ts';
+import { etcdActs, etcdMemberActs } from './etcd/member-mutations.ts';
+import { initialResourceActs, storedResourceActs } from './zone/initial-resource-mutations.ts';
+import { nodeActs } from './node/drain-mutations.ts';
+import { podActs } from './node/probe-pod-mutations.ts';
+import { restoredActs } from './etcd/restore-mutations.ts';
+import { serviceActs } from './service/service-mutations.ts';
+import { etcdOf } from './cloud/etcd/client.ts';
 import type { Permits } from './cloud/fences.ts';
-import { disruptionBudgetEffect } from './effects/disruption-budget.ts';
-import { discoveryMemberEffect, etcdMemberEffect, etcdVoterEffect } from './effects/etcd-member.ts';
+import { disruptionBudgetEffect } from './service/disruption-budget-handler.ts';
+import { discoveryMemberEffect, etcdMemberEffect, etcdVoterEffect } from './etcd/member-handlers.ts';
 import {
   nodeAdmissionEffect,
   nodeCordonEffect,
@@ -20,28 +20,28 @@ import {
   nodeLabelsEffect,
   nodeOutOfServiceEffect,
   nodeWithdrawalEffect,
-} from './effects/node.ts';
-import { serviceDefinitionEffect, servicePlacementEffect } from './effects/service-definition.ts';
+} from './node/node-handlers.ts';
+import { serviceDefinitionEffect, servicePlacementEffect } from './service/definition-handlers.ts';
 import {
   serviceGenerationEffect,
   serviceGrowthEffect,
   serviceShrinkEffect,
   serviceWithdrawalEffect,
-} from './effects/service-generation.ts';
-import { acting, looking } from './frame/act.ts';
-import { eager } from './frame/eager.ts';
-import type { Effects, EffectSettings } from './frame/effect-types.ts';
-import { activitiesOf } from './frame/effect.ts';
-import { clusterMadeLooks } from './looks/cluster-made.ts';
-import { discoveryLooks } from './looks/discovery.ts';
-import { etcdMemberLooks } from './looks/etcd-members.ts';
-import { healthLooks } from './looks/health.ts';
-import { objectLooks, storedResourceLooks } from './looks/initial-resources.ts';
-import { kubernetesLooks } from './looks/kubernetes.ts';
-import { nodeLooks } from './looks/nodes.ts';
-import { serviceLooks } from './looks/services.ts';
-import type { GateAccess, ServicesAccess } from './services/access.ts';
-import { lookingOn } from './services/changes.ts';
+} from './service/rollout-handlers.ts';
+import { acting, looking } from './runtime/wrappers.ts';
+import { eager } from './runtime/polling.ts';
+import type { Effects, EffectSettings } from './runtime/handler-types.ts';
+import { activitiesOf } from './runtime/handler-activities.ts';
+import { clusterMadeLooks } from './zone/cluster-resource-queries.ts';
+import { discoveryLooks } from './service/discovery-queries.ts';
+import { etcdMemberLooks } from './etcd/member-queries.ts';
+import { healthLooks } from './zone/health-queries.ts';
+import { objectLooks, storedResourceLooks } from './zone/initial-resource-queries.ts';
+import { kubernetesLooks } from './node/control-plane-queries.ts';
+import { nodeLooks } from './node/node-queries.ts';
+import { serviceLooks } from './service/service-queries.ts';
+import type { GateAccess, ServicesAccess } from './service/access.ts';
+import { lookingOn } from './service/watch-changes.ts';
 import type { ZoneAccess } from './zone-access.ts';
 
 /** Kinds that only a machine of the zone can make. Apart from the others: their libraries take 40 MB of a worker. */

@@ -2,7 +2,7 @@
 import { isTold } from '../domain/machine-config.ts';
 import { EVERY_NODE } from '../domain/machines/haproxy.ts';
 import { authorityProfile } from '../domain/pki/authorities.ts';
-import { servicesAuthorityKey } from '../domain/zone/access-steps.ts';
+import { servicesAuthorityKey } from '../domain/zone/steps/access-steps.ts';
 import { ServiceCredentials } from './credentials/credentials.ts';
 import { ServiceSecrets } from './credentials/secrets.ts';
 import { Bell, makeRounds } from './discovery/rounds.ts';

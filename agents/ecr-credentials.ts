@@ -7,7 +7,7 @@ import { STSClient } from '@aws-sdk/client-sts';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
-import { ecrRegistry, type EcrRegistry } from '../domain/ecr.ts';
+import { ecrRegistry, type EcrRegistry } from '../domain/aws/ecr.ts';
 
 const API = 'credentialprovider.kubelet.k8s.io/v1';
 const requestSchema = z.object({ apiVersion: z.literal(API), image: z.string() });

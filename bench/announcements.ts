@@ -1,8 +1,8 @@
 /** How long it takes from a node's word that an instance serves until every router has loaded it. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { withDiscovery } from '../activities/cloud/discovery.ts';
-import type { EtcdAccess } from '../activities/cloud/etcd.ts';
-import { behind, readRouting } from '../activities/services/routing.ts';
+import { withDiscovery } from '../activities/cloud/etcd/discovery.ts';
+import type { EtcdAccess } from '../activities/cloud/etcd/client.ts';
+import { behind, readRouting } from '../activities/service/routing.ts';
 import { agentKey, definitionKey, memberKey, presenceKey } from '../domain/discovery/keys.ts';
 
 const [NODE, SERVICE] = ['i-0bench.worker.zone.local', 'announced'];

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { initOf, signal } from '../sandbox/machines/processes.ts';
-import { ImageStore } from '../sandbox/aws/images.ts';
+import { ImageStore } from '../sandbox/aws/ec2/images.ts';
 import { imagesFolder, sandboxHome } from '../sandbox/state.ts';
 
 const MARK = 'Reached target multi-user.target';

@@ -1,7 +1,7 @@
 /** What Kubernetes by itself and Argo Rollouts make of an update: the same pods behind a Service, as kube-proxy leads to them. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetch } from 'undici';
-import { connectionsTo, type KubernetesAccess } from '../activities/cloud/kubernetes.ts';
+import { connectionsTo, type KubernetesAccess } from '../activities/cloud/kubernetes/client.ts';
 import { freePort } from '../clients/access/free-port.ts';
 import { startLoad } from '../sandbox/load/load.ts';
 import { nodeOf } from '../test/agents/discovery-fixture.ts';

@@ -1,10 +1,14 @@
 /** Keeps credentials in the URLs of users' files out of workflow histories, plans and the zone store. */
 import { InvalidInput } from '../domain/errors.ts';
 import type { Recipe } from '../domain/recipe.ts';
-import type { ServicesSpec } from '../domain/services/spec.ts';
-import { findUrlCredentials, withoutCredentials, type FoundCredential } from '../domain/url-credentials.ts';
-import { hasValuesWithheld, withValuesWithheld } from '../domain/zone/resource-secrets.ts';
-import type { ZoneSpec } from '../domain/zone/spec.ts';
+import type { ServicesSpec } from '../domain/services/spec/spec.ts';
+import {
+  findUrlCredentials,
+  withoutCredentials,
+  type FoundCredential,
+} from '../domain/text/url-credentials.ts';
+import { hasValuesWithheld, withValuesWithheld } from '../domain/zone/kubernetes/resource-secrets.ts';
+import type { ZoneSpec } from '../domain/zone/spec/spec.ts';
 
 type Warn = (line: string) => void;
 

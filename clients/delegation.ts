@@ -3,7 +3,7 @@ import { Resolver } from 'node:dns/promises';
 import { GetHostedZoneCommand, ListHostedZonesByNameCommand } from '@aws-sdk/client-route-53';
 import type { AwsClients } from '../connections/aws.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
-import { plainName } from '../domain/dns.ts';
+import { plainName } from '../domain/network/dns.ts';
 import type { InputIssue } from '../domain/errors.ts';
 
 /** Nothing where the name servers that resolvers see are those of the hosted zone. */

@@ -1,5 +1,5 @@
 /** Slack's mrkdwn (https://docs.slack.dev/messaging/formatting-message-text), for whoever writes to it. */
-import { printable, printableLines } from '../domain/printable.ts';
+import { printable, printableLines } from '../domain/text/printable.ts';
 
 /** What others wrote must neither mention anybody nor become a link, nor open or end a code block. */
 export const escaped = (text: string): string =>

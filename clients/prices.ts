@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { parse } from '../domain/parse.ts';
+import { parse } from '../domain/input/parse.ts';
 import { priceListSchema, type PriceList } from '../domain/costs.ts';
 import { readYamlFile } from './yaml-file.ts';
 

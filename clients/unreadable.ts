@@ -1,5 +1,5 @@
-import type { OnUnreadable } from '../domain/stored.ts';
-import { printableMessage } from '../domain/printable.ts';
+import type { OnUnreadable } from '../domain/store/formats.ts';
+import { printableMessage } from '../domain/text/printable.ts';
 
 /** Tells the user that a listing has left out a document. */
 export const warnUnreadable: OnUnreadable = ({ message }) => {

@@ -2,8 +2,8 @@ import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { z } from 'zod';
 import { InvalidInput } from '../domain/errors.ts';
-import { LIMITS } from '../domain/limits.ts';
-import { parseYaml } from '../domain/yaml.ts';
+import { LIMITS } from '../domain/input/limits.ts';
+import { parseYaml } from '../domain/input/yaml.ts';
 
 /**
  * What a YAML or JSON file holds, unchecked.

@@ -9,7 +9,7 @@ import { STSClient } from '@aws-sdk/client-sts';
 import type { ZonewrightContext } from './contexts.ts';
 import { ClientError, EXIT } from './errors.ts';
 import { connectionOf } from './roles.ts';
-import type { WorkerRole } from '../domain/policy-hosts.ts';
+import type { WorkerRole } from '../domain/aws/worker-roles.ts';
 
 export interface AwsClients {
   readonly ec2: EC2Client;

@@ -1,4 +1,4 @@
-import { printableMessage } from '../domain/printable.ts';
+import { printableMessage } from '../domain/text/printable.ts';
 
 const printed = new Set<string>();
 

@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { getServers } from 'node:dns';
 import { connect, isIPv6 } from 'node:net';
-import { valuesOfType, type Dns, type DnsMessage, type RecordType } from '../domain/dns.ts';
+import { valuesOfType, type Dns, type DnsMessage, type RecordType } from '../domain/network/dns.ts';
 import { ZonewrightError } from '../domain/errors.ts';
 import { decodeMessage, encodeQuery } from './dns-message.ts';
 

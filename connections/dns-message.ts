@@ -1,5 +1,10 @@
 /** DNS messages, as far as delegation checks need them. Node's resolver hides authority sections. */
-import { RECORD_TYPES, type DnsAnswerRecord, type DnsMessage, type RecordType } from '../domain/dns.ts';
+import {
+  RECORD_TYPES,
+  type DnsAnswerRecord,
+  type DnsMessage,
+  type RecordType,
+} from '../domain/network/dns.ts';
 
 /** A query for one name and type. */
 export function encodeQuery(id: number, name: string, type: RecordType, recursive: boolean): Buffer {

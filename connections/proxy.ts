@@ -1,10 +1,10 @@
-/** Connects the HTTP libraries in use to the proxy rules of domain/proxy.ts. Without proxy variables they keep their defaults. */
+/** Connects the HTTP libraries in use to the proxy rules of domain/network/proxy.ts. Without proxy variables they keep their defaults. */
 import { Agent as HttpAgent, type ClientRequest } from 'node:http';
 import { Agent as HttpsAgent, type AgentOptions } from 'node:https';
 import { createRequire } from 'node:module';
 import { Agent as BaseAgent, type AgentConnectOpts } from 'agent-base';
 import type { Dispatcher } from 'undici';
-import { hasProxy, proxyFor } from '../domain/proxy.ts';
+import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
 
 /** Loaded on first use: most commands run without a proxy, and it would slow their start. */
 const undici = () => createRequire(import.meta.url)('undici') as typeof import('undici');

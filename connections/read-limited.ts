@@ -1,5 +1,5 @@
 import { closeSync, openSync, readSync } from 'node:fs';
-import { LIMITS } from '../domain/limits.ts';
+import { LIMITS } from '../domain/input/limits.ts';
 
 /** The bytes of a file or pipe, up to one more than the limit of file size: enough for `parseYaml` to refuse it. */
 export function readLimited(path: string): Uint8Array {

@@ -5,9 +5,9 @@ import {
   STSClient,
   type STSClientConfig,
 } from '@aws-sdk/client-sts';
-import { isSessionOf } from '../domain/account-names.ts';
+import { isSessionOf } from '../domain/aws/account-names.ts';
 import type { ContextFile } from '../domain/context.ts';
-import type { WorkerRole } from '../domain/policy-hosts.ts';
+import type { WorkerRole } from '../domain/aws/worker-roles.ts';
 import { awsProxySettings, type AwsProxySettings } from './proxy.ts';
 
 interface Connection extends AwsProxySettings {

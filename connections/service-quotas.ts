@@ -2,7 +2,7 @@
 import { Sha256 } from '@aws-crypto/sha256-js';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { z } from 'zod';
-import { serviceSuffix } from '../domain/partitions.ts';
+import { serviceSuffix } from '../domain/aws/partitions.ts';
 import type { AwsClients } from './aws.ts';
 import type { ZonewrightContext } from './contexts.ts';
 import { outboundFetch } from './proxy.ts';

@@ -15,7 +15,7 @@ import type { WorkflowClientInterceptor } from '@temporalio/client';
 import { defaultPayloadConverter, type Headers } from '@temporalio/common';
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { hasProxy, proxyFor } from '../domain/proxy.ts';
+import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
 import { TRACE_HEADER } from '../domain/tracing.ts';
 import { OutboundAgent } from './proxy.ts';
 

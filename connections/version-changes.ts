@@ -1,8 +1,8 @@
 /** What a change of the current worker version needs besides the change itself. */
 import { type Client, isGrpcServiceError } from '@temporalio/client';
 import { randomUUID } from 'node:crypto';
-import { KEEPER_TYPE } from '../domain/keeper/messages.ts';
-import { WATCH_TYPE } from '../domain/zone/watch.ts';
+import { KEEPER_TYPE } from '../domain/lock/messages.ts';
+import { WATCH_TYPE } from '../domain/zone/operations/watch.ts';
 import { DEPLOYMENT, makeCurrent, workerVersions, type WorkerVersions } from './deployments.ts';
 
 /** Numbers of Temporal's API. */

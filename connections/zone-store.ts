@@ -9,7 +9,7 @@ import {
   S3ServiceException,
 } from '@aws-sdk/client-s3';
 import type { z } from 'zod';
-import { readStored, refuseNewerObject } from '../domain/stored.ts';
+import { readStored, refuseNewerObject } from '../domain/store/formats.ts';
 import type { AwsClients } from './aws.ts';
 
 type S3 = Pick<AwsClients, 's3'>;

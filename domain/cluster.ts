@@ -1,8 +1,7 @@
 /** What the cluster of a zone says of itself at one moment, for people. */
-import type { PodView } from './zone/pods.ts';
-import { hasEnded } from './zone/pods.ts';
 import { NUMBER_LABEL } from './discovery/values.ts';
-import { instancesText } from './services/instances.ts';
+import { instancesText } from './services/state/instances.ts';
+import { hasEnded, type PodView } from './zone/kubernetes/pods.ts';
 
 /** An instance of a service on a node. */
 export interface CarriedInstance {

@@ -2,11 +2,11 @@
 import { z } from 'zod';
 import { peopleSchema } from './access.ts';
 import { deprecatedTemporalKeys } from './deprecated-keys.ts';
-import { REGION } from './partitions.ts';
-import { WORKER_ROLES } from './policy-hosts.ts';
-import { ZONES } from './zone/addresses.ts';
-import { domainName, text } from './zone/fields.ts';
-import { zoneNumber } from './zone/zone-names.ts';
+import { REGION } from './aws/partitions.ts';
+import { WORKER_ROLES } from './aws/worker-roles.ts';
+import { ZONES } from './zone/layout/addresses.ts';
+import { domainName, text } from './zone/spec/fields.ts';
+import { zoneNumber } from './zone/spec/zone-names.ts';
 
 const endpointFrom = (lowestPort: number) =>
   z

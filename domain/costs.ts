@@ -1,6 +1,6 @@
 /** What a plan costs a month. No part of the plan, whose hash is approved: prices change, and the plan does not. */
 import { z } from 'zod';
-import { REGION } from './partitions.ts';
+import { REGION } from './aws/partitions.ts';
 import type { Kind, PlanOf } from './resources/index.ts';
 import type { Volume } from './volume.ts';
 

@@ -1,6 +1,6 @@
-import { cut } from './cut.ts';
-import { printable, printableMessage } from './printable.ts';
-import { redactUrls, redactValue } from './url-credentials.ts';
+import { cut } from './text/truncate.ts';
+import { printable, printableMessage } from './text/printable.ts';
+import { redactUrls, redactValue } from './text/url-credentials.ts';
 
 /**
  * Every failure that zonewright itself raises. Callers switch on `type`, never on the message.

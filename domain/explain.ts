@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { personName } from './people.ts';
+import { personName } from './text/people.ts';
 import { zoneFileLines, type DnsRecord } from './resources/dns-records.ts';
-import type { OperationState } from './states.ts';
-import { escapeMarkdown } from './markdown.ts';
+import type { OperationState } from './operations/states.ts';
+import { escapeMarkdown } from './text/markdown.ts';
 
 /** Something that an operation waits for, as `explain` says it. Times are ISO 8601, UTC. */
 export interface Wait {

@@ -1,6 +1,6 @@
 /** Workers that are not EC2's: in a network that is connected to the VPC, joined by a script with a token that works once. */
 import { z } from 'zod';
-import { privateRange, proxy, text } from './zone/fields.ts';
+import { privateRange, proxy, text } from './zone/spec/fields.ts';
 
 export const hostsSchema = z
   .strictObject({

@@ -3,7 +3,7 @@ import { AGENTS } from './agents.ts';
 import type { Agents, AgentSettings } from './machines/agent.ts';
 import { SERVICES_AUTHORITY, type AuthorityId } from './pki/authorities.ts';
 import { ROLES } from './pki/facts.ts';
-import { parseStored, readStored } from './stored.ts';
+import { parseStored, readStored } from './store/formats.ts';
 
 /** Where user data puts the machine's configuration. */
 export const MACHINE_CONFIG_PATH = '/etc/zonewright/machine.json';

@@ -2,32 +2,32 @@
  * From an operation's input to its plan. Whoever shows a plan and the activity that makes the one which is carried out
  * call the same functions with the same documents.
  */
-import { bakePrefix, recipeKey } from './archive.ts';
+import { bakePrefix, recipeKey } from './image/archive.ts';
 import type { Backup } from './etcd/catalogue.ts';
 import { bakeId } from './image/bake.ts';
 import { planBake } from './image/plan.ts';
 import type { InputOf } from './operations.ts';
-import { outlineOf, planApply } from './services/apply.ts';
-import { changeRequest, mustChange } from './services/change.ts';
-import { planWithPrintedOptions } from './services/deprecated.ts';
-import type { ServicesGround } from './services/ground.ts';
-import type { Running } from './services/record.ts';
-import type { ServicesSpec } from './services/spec.ts';
-import { planJoin } from './zone/join.ts';
-import { ofMachine } from './zone/machine-names.ts';
-import { planLabels } from './zone/label.ts';
-import type { UserDataOf } from './zone/machine-steps.ts';
-import { aboutZone, partsOf, type ZoneManifest } from './zone/manifest.ts';
-import { planMigration } from './zone/migrate.ts';
-import { planZone } from './zone/plan.ts';
-import { type RecordSetSeen } from './zone/leading-records.ts';
-import { hostedZoneOf, planPromotion } from './zone/promote.ts';
-import { planRemove } from './zone/remove.ts';
-import { planReplace } from './zone/replace.ts';
-import { planRestore } from './zone/restore.ts';
-import { planUpdate, updateOutline } from './zone/update.ts';
+import { outlineOf, planApply } from './services/plan/apply.ts';
+import { changeRequest, mustChange } from './services/plan/change.ts';
+import { planWithPrintedOptions } from './services/spec/deprecated.ts';
+import type { ServicesGround } from './services/plan/zone-state.ts';
+import type { Running } from './services/state/record.ts';
+import type { ServicesSpec } from './services/spec/spec.ts';
+import { planJoin } from './zone/operations/join.ts';
+import { ofMachine } from './zone/layout/machine-names.ts';
+import { planLabels } from './zone/operations/label.ts';
+import type { UserDataOf } from './zone/steps/machine-steps.ts';
+import { aboutZone, partsOf, type ZoneManifest } from './zone/state/manifest.ts';
+import { planMigration } from './zone/operations/migrate.ts';
+import { planZone } from './zone/operations/create.ts';
+import { type RecordSetSeen } from './zone/dns/environment-records.ts';
+import { hostedZoneOf, planPromotion } from './zone/operations/promote.ts';
+import { planRemove } from './zone/operations/remove.ts';
+import { planReplace } from './zone/operations/replace.ts';
+import { planRestore } from './zone/operations/restore.ts';
+import { planUpdate, updateOutline } from './zone/operations/update.ts';
 import { planUpgrade } from './upgrade.ts';
-import { hasWaves, inWaves } from './zone/waves.ts';
+import { hasWaves, inWaves } from './zone/operations/waves.ts';
 
 interface Baked {
   readonly bakeId: string;

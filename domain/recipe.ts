@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { rootVolume } from './volume.ts';
-import { proxy, supportedKubernetesVersion, text } from './zone/fields.ts';
+import { proxy, supportedKubernetesVersion, text } from './zone/spec/fields.ts';
 
 const absolutePath = text(
   /^\/(?!.*\/\.{1,2}(\/|$))(?!.*\/\/).*[^/]$/,

@@ -1,23 +1,23 @@
 import { canonicalJson, sha256Hex } from './hash.ts';
-import { planApply } from './services/apply.ts';
-import { groundOf, specsOf, type ServicesGround } from './services/ground.ts';
-import { rollOptionsSchema } from './services/roll.ts';
-import type { ServicesSpec } from './services/spec.ts';
+import { planApply } from './services/plan/apply.ts';
+import { groundOf, specsOf, type ServicesGround } from './services/plan/zone-state.ts';
+import { rollOptionsSchema } from './services/plan/roll.ts';
+import type { ServicesSpec } from './services/spec/spec.ts';
 import { ZonewrightError } from './errors.ts';
-import type { ZoneFacts } from './zone/facts.ts';
-import type { UserDataOf } from './zone/machine-steps.ts';
+import type { ZoneFacts } from './zone/layout/facts.ts';
+import type { UserDataOf } from './zone/steps/machine-steps.ts';
 import {
   machineNames,
   mustBeActive,
   newManifest,
   type ManifestEntry,
   type ZoneManifest,
-} from './zone/manifest.ts';
-import { planZone, type ZonePlan } from './zone/plan.ts';
-import { type RecordSetSeen } from './zone/leading-records.ts';
-import { planPromotion } from './zone/promote.ts';
-import type { ZoneSpec } from './zone/spec.ts';
-import { dataVolumeStep } from './zone/slot-steps.ts';
+} from './zone/state/manifest.ts';
+import { planZone, type ZonePlan } from './zone/operations/create.ts';
+import { type RecordSetSeen } from './zone/dns/environment-records.ts';
+import { planPromotion } from './zone/operations/promote.ts';
+import type { ZoneSpec } from './zone/spec/spec.ts';
+import { dataVolumeStep } from './zone/steps/slot-steps.ts';
 
 export interface UpgradeRequest {
   /** What the zone is to be that takes the place of the other. */

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { text, wholeNumber } from './zone/fields.ts';
+import { text, wholeNumber } from './zone/spec/fields.ts';
 
 /** A volume of a machine. What is left out is as the image or EC2 has it. */
 const volume = z

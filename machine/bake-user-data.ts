@@ -1,4 +1,4 @@
-import { bakePrefix, recipeKey } from '../domain/archive.ts';
+import { bakePrefix, recipeKey } from '../domain/image/archive.ts';
 import { BAKE_PY } from './python/bake.ts';
 import { SESSION_PY } from './python/session.ts';
 import { STORE_PY } from './python/store.ts';

@@ -1,4 +1,4 @@
-import { bootTestPrefix } from '../domain/archive.ts';
+import { bootTestPrefix } from '../domain/image/archive.ts';
 import { BOOT_TEST_PY } from './python/boot-test.ts';
 import { SESSION_PY } from './python/session.ts';
 import { STORE_PY } from './python/store.ts';

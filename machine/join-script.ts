@@ -1,9 +1,9 @@
 import { MACHINE_CONFIG_PATH, type MachineConfigInput } from '../domain/machine-config.ts';
 import { HOST_SECRET, RELAY } from '../domain/machines/host-relay.ts';
 import { authorityProfile } from '../domain/pki/authorities.ts';
-import { CREDENTIALS } from '../domain/services/credentials.ts';
-import { SECRETS } from '../domain/services/secrets.ts';
-import type { ZoneSpec } from '../domain/zone/spec.ts';
+import { CREDENTIALS } from '../domain/services/spec/credentials.ts';
+import { SECRETS } from '../domain/services/spec/secrets.ts';
+import type { ZoneSpec } from '../domain/zone/spec/spec.ts';
 import { INSTALL_PY } from './python/install.ts';
 import { JOIN_HOST_PY } from './python/join-host.ts';
 import { SESSION_PY } from './python/session.ts';

@@ -3,7 +3,7 @@ import {
   machineConfigSchema,
   type MachineConfigInput,
 } from '../domain/machine-config.ts';
-import { parse } from '../domain/parse.ts';
+import { parse } from '../domain/input/parse.ts';
 import { renderCloudConfig } from './user-data.ts';
 
 /**

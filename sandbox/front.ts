@@ -1,21 +1,23 @@
 /** The front as a process: network, machines, metadata and DNS of one sandbox. Usage: `node front.ts <home>`. */
 import { join } from 'node:path';
-import { openDns } from './dns/open-dns.ts';
-import { openMachines } from './machines/machines.ts';
-import type { Machines } from './machines/model.ts';
-import { openMetadata } from './machines/metadata/metadata.ts';
-import { obtainSourceImage } from './machines/source-image.ts';
-import { AWS_SERVICE_ADDRESS, TEMPORAL_SERVICE_ADDRESS } from './network/model.ts';
-import type { Network, ObservableNetwork } from './network/model.ts';
-import { openNetwork } from './network/network.ts';
-import { readFrontSettings, readState } from './state.ts';
-import type { FrontSettings, SandboxState } from './state.ts';
 import { cacheRoot } from '../toolchain/cache-folder.ts';
 import { obtain } from '../toolchain/index.ts';
-import { openFront } from './aws/open-front.ts';
-import type { FrontOptions } from './aws/open-front.ts';
-import { faster, PROFILES } from './aws/profiles.ts';
+import { openFront, type FrontOptions } from './aws/proxy/open.ts';
+import { faster, PROFILES } from './aws/proxy/profiles.ts';
 import { startBalancer } from './balancer/start.ts';
+import { openDns } from './dns/open-dns.ts';
+import { openMachines } from './machines/machines.ts';
+import { openMetadata } from './machines/metadata/metadata.ts';
+import type { Machines } from './machines/model.ts';
+import { obtainSourceImage } from './machines/source-image.ts';
+import {
+  AWS_SERVICE_ADDRESS,
+  TEMPORAL_SERVICE_ADDRESS,
+  type Network,
+  type ObservableNetwork,
+} from './network/model.ts';
+import { openNetwork } from './network/network.ts';
+import { readFrontSettings, readState, type FrontSettings, type SandboxState } from './state.ts';
 
 const home = process.argv[2];
 if (home === undefined)

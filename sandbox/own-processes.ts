@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { modulePath } from '../bin/installation.ts';
-import { faster, PROFILES } from './aws/profiles.ts';
+import { faster, PROFILES } from './aws/proxy/profiles.ts';
 import { accepts } from './probes.ts';
 import type { Service } from './services.ts';
 import { logFolder, readFrontSettings } from './state.ts';

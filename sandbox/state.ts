@@ -2,7 +2,7 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ContextFile, sandboxHomeIn } from '../domain/context.ts';
-import type { ProfileName } from './aws/profiles.ts';
+import type { ProfileName } from './aws/proxy/profiles.ts';
 import type { SandboxAddresses } from './network/model.ts';
 
 export const sandboxHome = (): string => sandboxHomeIn(process.env);

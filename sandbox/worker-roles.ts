@@ -6,10 +6,10 @@ import {
   IAMClient,
   type IAMClientConfig,
 } from '@aws-sdk/client-iam';
-import { ec2Principal } from '../domain/partitions.ts';
-import { POLICY_HOSTS, WORKER_ROLES, type WorkerRole } from '../domain/policy-hosts.ts';
-import { managedPolicies, type PolicyPlace } from '../domain/worker-policies.ts';
-import { adminArn } from './aws/identity.ts';
+import { ec2Principal } from '../domain/aws/partitions.ts';
+import { POLICY_HOSTS, WORKER_ROLES, type WorkerRole } from '../domain/aws/worker-roles.ts';
+import { managedPolicies, type PolicyPlace } from '../domain/iam/worker-policies.ts';
+import { adminArn } from './aws/iam/identity.ts';
 import type { SandboxState } from './state.ts';
 
 export const placeOf = ({ region, accountId, bucket }: SandboxState): PolicyPlace => ({

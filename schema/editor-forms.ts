@@ -1,7 +1,13 @@
-/** Widens a generated JSON Schema by the forms that the reader of files accepts beside the strict ones (domain/written-forms.ts). */
+/** Widens a generated JSON Schema by the forms that the reader of files accepts beside the strict ones (domain/input/written-forms.ts). */
 import { z } from 'zod';
-import { schemasAt } from '../domain/known-keys.ts';
-import { canBeOff, emptySection, isZoneNumber, QUOTED_NUMBER, ZONE_NAME } from '../domain/written-forms.ts';
+import { schemasAt } from '../domain/input/known-keys.ts';
+import {
+  canBeOff,
+  emptySection,
+  isZoneNumber,
+  QUOTED_NUMBER,
+  ZONE_NAME,
+} from '../domain/input/written-forms.ts';
 
 type JsonSchema = z.core.JSONSchema.BaseSchema;
 

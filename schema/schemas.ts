@@ -5,8 +5,8 @@ import { policySchema } from '../clients/slack/policy.ts';
 import { contextSchema } from '../domain/context.ts';
 import { priceListSchema } from '../domain/costs.ts';
 import { recipeFileSchema } from '../domain/recipe.ts';
-import { servicesSchema } from '../domain/services/spec.ts';
-import { zoneFileSchema } from '../domain/zone/spec.ts';
+import { servicesSchema } from '../domain/services/spec/spec.ts';
+import { zoneFileSchema } from '../domain/zone/spec/spec.ts';
 import { withWrittenForms } from './editor-forms.ts';
 
 export const FILE_SCHEMAS = {

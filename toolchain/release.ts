@@ -4,7 +4,7 @@ import { chmodSync, createWriteStream, mkdirSync, renameSync, rmSync } from 'nod
 import { basename, dirname, join } from 'node:path';
 import { Readable, Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { proxyFor } from '../domain/proxy.ts';
+import { proxyFor } from '../domain/network/proxy.ts';
 import type { Platform } from './platform.ts';
 import { type BuildContext, ChecksumError, type Package } from './tool.ts';
 

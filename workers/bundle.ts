@@ -8,8 +8,8 @@ import { cacheRoot, writableCacheFolder } from '../toolchain/cache-folder.ts';
 import { withPortableModuleNames } from './module-names.ts';
 
 /** Part of every bundle: without it a query may stop an operation for good. */
-export const QUERY_GUARD = modulePath('workflows/frame/query-guard.ts');
-const TRACING = modulePath('workflows/frame/tracing.ts');
+export const QUERY_GUARD = modulePath('workflows/runtime/query-guard.ts');
+const TRACING = modulePath('workflows/runtime/tracing.ts');
 const BUNDLERS = ['workers/bundle.ts', 'workers/module-names.ts', 'bin/installation.ts'];
 
 /** Where bundles are kept: outside the checkout, named after their content. */

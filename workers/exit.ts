@@ -1,9 +1,9 @@
 import { inspect } from 'node:util';
 import { ClientError, EXIT } from '../connections/errors.ts';
 import { InvalidInput } from '../domain/errors.ts';
-import { reasonOf } from '../domain/reasons/failure.ts';
+import { reasonOf } from '../domain/failures/failure.ts';
 import { CacheError } from '../toolchain/cache-folder.ts';
-import { printableLines } from '../domain/printable.ts';
+import { printableLines } from '../domain/text/printable.ts';
 
 /**
  * Ends a server process that was started as a script. Wrong flags, a wrong context, an unwritable cache and an unreachable Temporal are reported

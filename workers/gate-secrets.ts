@@ -7,9 +7,9 @@ import { openSealed } from '../agents/host/open-sealed.ts';
 import type { MachineStore } from '../agents/host/store.ts';
 import { MINUTE } from '../domain/durations.ts';
 import { sealedForMachineSchema } from '../domain/machine-config.ts';
-import { GATE_SECRETS } from '../domain/services/gate-secrets.ts';
-import { secretsRequest, secretValuesSchema, type SecretValues } from '../domain/services/secrets.ts';
-import { readStored } from '../domain/stored.ts';
+import { GATE_SECRETS } from '../domain/services/state/gate-secrets.ts';
+import { secretsRequest, secretValuesSchema, type SecretValues } from '../domain/services/spec/secrets.ts';
+import { readStored } from '../domain/store/formats.ts';
 
 type Store = Pick<MachineStore, 'keys' | 'get' | 'put'>;
 

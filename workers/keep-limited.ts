@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { reasonOf } from '../domain/reasons/failure.ts';
+import { reasonOf } from '../domain/failures/failure.ts';
 import { say } from './log.ts';
 
 const EVERY_MS = 60_000;

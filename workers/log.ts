@@ -1,7 +1,7 @@
 /** What workers say: a line of JSON for each thing where others collect it, a sentence on a terminal. Inputs are never part of it. */
 import type { ActivityInterceptorsFactory, LogEntry, LogLevel } from '@temporalio/worker';
-import { reasonOf } from '../domain/reasons/failure.ts';
-import { printableJson, printableMessage } from '../domain/printable.ts';
+import { reasonOf } from '../domain/failures/failure.ts';
+import { printableJson, printableMessage } from '../domain/text/printable.ts';
 
 export interface LogLine {
   readonly level: LogLevel;

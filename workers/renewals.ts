@@ -4,23 +4,23 @@
  * is looked up again, as is what runs there.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Clients } from '../activities/cloud/clients.ts';
-import { mustReadManifest } from '../activities/cloud/manifests.ts';
-import { putObject, readObject } from '../activities/cloud/objects.ts';
-import { isAlreadyThere } from '../activities/cloud/cloud-errors.ts';
+import type { Clients } from '../activities/cloud/aws/clients.ts';
+import { mustReadManifest } from '../activities/cloud/store/manifests.ts';
+import { putObject, readObject } from '../activities/cloud/store/objects.ts';
+import { isAlreadyThere } from '../activities/cloud/aws/errors.ts';
 import { giveGateSecrets } from '../activities/pki/gate-secrets.ts';
 import { existingRequests, signAll } from '../activities/pki/machine-document.ts';
-import { mustBeMachine } from '../activities/pki/machine.ts';
+import { mustBeMachine } from '../activities/pki/verify-machine.ts';
 import { placedServices, profilesOfServices, secretsOn } from '../activities/pki/placed-services.ts';
-import { forgetClients } from '../activities/pki/registrations.ts';
+import { forgetClients } from '../activities/pki/oauth2-clients.ts';
 import { giveResourceSecrets } from '../activities/pki/resource-secrets.ts';
 import { giveSecrets } from '../activities/pki/service-secrets.ts';
 import { listObjects } from '../connections/zone-store.ts';
 import { ZonewrightError } from '../domain/errors.ts';
-import { FORMAT_METADATA, parseStored } from '../domain/stored.ts';
+import { FORMAT_METADATA, parseStored } from '../domain/store/formats.ts';
 import { machineCertificates } from '../domain/resources/machine-certificates.ts';
 import { TAG_PREFIX } from '../domain/resources/resource.ts';
-import { manifestKey } from '../domain/zone/manifest.ts';
+import { manifestKey } from '../domain/zone/state/manifest.ts';
 import { say } from './log.ts';
 
 type Signer = Pick<Clients, 'ec2' | 's3' | 'kms'>;

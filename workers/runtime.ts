@@ -1,6 +1,6 @@
 /** What all workers of a process share: how they are seen, and what ends them. */
 import { DefaultLogger, Runtime, type RuntimeOptions } from '@temporalio/worker';
-import { REQUEST_SECONDS } from '../activities/cloud/measuring.ts';
+import { REQUEST_SECONDS } from '../activities/cloud/aws/request-metrics.ts';
 import { sayEntry } from './log.ts';
 
 /** AWS answers most requests within a second; after thirty nobody waits for it any more. */

@@ -2,7 +2,7 @@
 import { SpanKind, trace, type Context } from '@opentelemetry/api';
 import { ApplicationFailure, type Headers } from '@temporalio/common';
 import type { ActivityInterceptorsFactory, InjectedSinks } from '@temporalio/worker';
-import type { RequestListener } from '../activities/cloud/measuring.ts';
+import type { RequestListener } from '../activities/cloud/aws/request-metrics.ts';
 import { beginSpan, contextIn, failed, inSpan, startTracing } from '../connections/tracing.ts';
 import { spanOfRun, type TraceSinks } from '../domain/tracing.ts';
 

@@ -1,8 +1,8 @@
 /** Tells the zone's own Prometheus whom to ask of services: https://prometheus.io/docs/prometheus/latest/http_sd/ */
 import { createServer, type Server } from 'node:http';
-import type { ServicesAccess } from '../activities/services/access.ts';
-import { targetsIn } from '../activities/services/targets.ts';
-import { reasonOf } from '../domain/reasons/failure.ts';
+import type { ServicesAccess } from '../activities/service/access.ts';
+import { targetsIn } from '../activities/service/metrics-targets.ts';
+import { reasonOf } from '../domain/failures/failure.ts';
 
 const PATIENCE_MS = 10_000;
 

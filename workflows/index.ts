@@ -1,6 +1,6 @@
 // Everything exported here is a workflow, under the name that people see in the Temporal UI.
 export { adoptZone as AdoptZone } from './zone/adopt-zone.ts';
-export { applyServices as ApplyServices } from './services/apply-services.ts';
+export { applyServices as ApplyServices } from './service/apply-services.ts';
 export { bakeAmi as BakeAmi } from './image/bake-ami.ts';
 export { checkDrift as CheckDrift } from './zone/check-drift.ts';
 export { cleanUp as CleanUp } from './environment/clean-up.ts';
@@ -9,14 +9,14 @@ export { etcdRestore as EtcdRestore } from './etcd/etcd-restore.ts';
 export { etcdBackupRestore as EtcdBackupRestore } from './etcd/etcd-backup-restore.ts';
 export { proveBackup as ProveBackup } from './etcd/prove-backup.ts';
 export { destroyZone as DestroyZone } from './zone/destroy-zone.ts';
-export { migrateZone as MigrateZone } from './node/migrate-zone.ts';
+export { migrateZone as MigrateZone } from './zone/migrate-zone.ts';
 export { nodeJoin as NodeJoin } from './node/node-join.ts';
 export { nodeRemove as NodeRemove } from './node/node-remove.ts';
 export { nodeReplace as NodeReplace } from './node/node-replace.ts';
 export { promoteZone as PromoteZone } from './zone/promote-zone.ts';
-export { rollingServiceUpdate as RollingServiceUpdate } from './services/rolling-service-update.ts';
+export { rollingServiceUpdate as RollingServiceUpdate } from './service/rolling-service-update.ts';
 export { labelNode as LabelNode } from './node/label-node.ts';
-export { letIn as LetIn } from './zone/let-in.ts';
+export { letIn as LetIn } from './zone/grant-access.ts';
 export {
   lookAtClusterMade as LookAtClusterMade,
   lookAtDiscovery as LookAtDiscovery,
@@ -26,9 +26,9 @@ export {
   lookAtNode as LookAtNode,
   lookAtService as LookAtService,
   lookAtZone as LookAtZone,
-} from './zone/look.ts';
-export { updateZone as UpdateZone } from './node/update-zone.ts';
+} from './zone/inspect.ts';
+export { updateZone as UpdateZone } from './zone/update-zone.ts';
 export { upgradeZone as UpgradeZone } from './zone/upgrade-zone.ts';
 export { wipeZone as WipeZone } from './zone/wipe-zone.ts';
-export { zoneKeeper as ZoneKeeper } from './keeper/zone-keeper.ts';
+export { zoneKeeper as ZoneKeeper } from './lock/zone-keeper.ts';
 export { zoneWatch as ZoneWatch } from './zone/zone-watch.ts';

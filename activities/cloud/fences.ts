@@ -7,11 +7,11 @@ import {
   zoneOfKey,
   type Fence,
   type Lease,
-} from '../../domain/keeper/fence.ts';
-import { holdingSchema, isOpen, type Open } from '../../domain/keeper/leases.ts';
-import { readStored } from '../../domain/stored.ts';
-import type { MustHold } from './leave.ts';
-import { readObject } from './objects.ts';
+} from '../../domain/lock/fence.ts';
+import { holdingSchema, isOpen, type Open } from '../../domain/lock/leases.ts';
+import { readStored } from '../../domain/store/formats.ts';
+import type { MustHold } from './mutation-guard.ts';
+import { readObject } from './store/objects.ts';
 
 /** Reads the fence of a zone as it is now; never a remembered one. */
 export type ReadFence = (zone: string, signal: AbortSignal) => Promise<Open | undefined>;

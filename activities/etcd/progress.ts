@@ -1,4 +1,4 @@
-import { beat } from '../frame/heartbeat.ts';
+import { beat } from '../runtime/heartbeat.ts';
 
 /** What the operation's followers see of the attempt. */
 export const say = (progress: string): void => beat({ progress });

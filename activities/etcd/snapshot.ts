@@ -4,7 +4,14 @@ import { connect, constants, type ClientHttp2Stream } from 'node:http2';
 import type { Etcd3 } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
-import { alarmsOf, connectEtcd, dialMember, lendEtcd, waitingFor, type EtcdAccess } from '../cloud/etcd.ts';
+import {
+  alarmsOf,
+  connectEtcd,
+  dialMember,
+  lendEtcd,
+  waitingFor,
+  type EtcdAccess,
+} from '../cloud/etcd/client.ts';
 import { hashAt, keysAt } from './state.ts';
 
 const NONCE_KEY = '/zonewright/backup';

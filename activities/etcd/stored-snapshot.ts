@@ -5,9 +5,9 @@ import { createWriteStream } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { backupKeys, folderOf, snapshotRecordSchema, type SnapshotRecord } from '../../domain/etcd/backup.ts';
-import { readStored } from '../../domain/stored.ts';
-import { cloudErrorCode, orAbsent } from '../cloud/cloud-errors.ts';
-import { readObject, type ObjectName } from '../cloud/objects.ts';
+import { readStored } from '../../domain/store/formats.ts';
+import { cloudErrorCode, orAbsent } from '../cloud/aws/errors.ts';
+import { readObject, type ObjectName } from '../cloud/store/objects.ts';
 import { amount, sayOften } from './progress.ts';
 
 /** Nothing where there is no such record. */

@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { readStored } from '../../domain/stored.ts';
+import { readStored } from '../../domain/store/formats.ts';
 import { existingPair, type KeyPair } from './certificate.ts';
-import type { Clients } from '../cloud/clients.ts';
-import { readObject, type ObjectName, type StoredObject } from '../cloud/objects.ts';
-import { sealedSchema, unseal } from '../cloud/sealing.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { readObject, type ObjectName, type StoredObject } from '../cloud/store/objects.ts';
+import { sealedSchema, unseal } from '../cloud/store/sealing.ts';
 
 /** Where an authority lies: `<prefix>/<profile>/certificate.pem`, and its sealed key beside it. */
 export interface AuthorityPlace {

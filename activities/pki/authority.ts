@@ -2,7 +2,7 @@ import { createHash, generateKeyPair, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
 import forge from 'node-forge';
 import { beginningOf, signCertificate, type KeyPair } from './certificate.ts';
-import { subjectFields, type Subject } from './names.ts';
+import { subjectFields, type Subject } from './subject.ts';
 
 const AUTHORITY_BITS = 3072;
 

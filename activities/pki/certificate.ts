@@ -2,7 +2,7 @@ import { createPrivateKey, createPublicKey, sign, X509Certificate } from 'node:c
 import forge from 'node-forge';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { subjectFields, type Subject } from './names.ts';
+import { subjectFields, type Subject } from './subject.ts';
 
 /** Exported by node-forge, absent from its types. */
 const tbs = forge.pki as unknown as {

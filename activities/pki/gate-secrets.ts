@@ -1,8 +1,8 @@
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { GATE_SECRETS, gateSecretNames } from '../../domain/services/gate-secrets.ts';
-import { currentRecord } from '../../domain/services/ground.ts';
-import type { Clients } from '../cloud/clients.ts';
-import { readZoneServices } from '../cloud/zone-services.ts';
+import { GATE_SECRETS, gateSecretNames } from '../../domain/services/state/gate-secrets.ts';
+import { currentRecord } from '../../domain/services/plan/zone-state.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { readZoneServices } from '../cloud/store/services.ts';
 import { giveSecrets } from './service-secrets.ts';
 
 /** Gives a border the secrets that the metric gates in its zone's record name. A machine cannot write that record. */

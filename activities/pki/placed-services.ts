@@ -1,16 +1,16 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import { SIGN_IN } from '../../domain/machines/sign-in.ts';
-import { parse } from '../../domain/parse.ts';
+import { parse } from '../../domain/input/parse.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { serviceProfiles } from '../../domain/services/credentials.ts';
-import { currentRecord, groundOf } from '../../domain/services/ground.ts';
-import { isForWorker } from '../../domain/services/placement.ts';
-import { credentialsOf, secretsOf, type RecordedService } from '../../domain/services/record.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { signInSecret } from '../../domain/zone/sign-in.ts';
-import { readZoneServices } from '../cloud/zone-services.ts';
+import { serviceProfiles } from '../../domain/services/spec/credentials.ts';
+import { currentRecord, groundOf } from '../../domain/services/plan/zone-state.ts';
+import { isForWorker } from '../../domain/services/plan/placement.ts';
+import { credentialsOf, secretsOf, type RecordedService } from '../../domain/services/state/record.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { signInSecret } from '../../domain/zone/spec/sign-in.ts';
+import { readZoneServices } from '../cloud/store/services.ts';
 import type { SecretsFor } from './service-secrets.ts';
 
 type Plan = PlanOf<'machine-certificates'>;

@@ -1,16 +1,16 @@
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { secretsRequest, type SecretValues } from '../../domain/services/secrets.ts';
-import { FORMAT_METADATA, readStored } from '../../domain/stored.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import { secretsRequest, type SecretValues } from '../../domain/services/spec/secrets.ts';
+import { FORMAT_METADATA, readStored } from '../../domain/store/formats.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
   MAX_SEALED_BYTES,
   RESOURCE_SECRETS,
   resourceSecretsKey,
   resourceSecretsSchema,
-} from '../../domain/zone/resource-secrets.ts';
-import type { Clients } from '../cloud/clients.ts';
-import { jsonOf, putObject, readObject } from '../cloud/objects.ts';
-import { unseal } from '../cloud/sealing.ts';
+} from '../../domain/zone/kubernetes/resource-secrets.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { jsonOf, putObject, readObject } from '../cloud/store/objects.ts';
+import { unseal } from '../cloud/store/sealing.ts';
 import { keysOf } from './machine-document.ts';
 import { sealForMachine } from './seal-for-machine.ts';
 

@@ -1,12 +1,12 @@
 /** Secrets on their way from the zone store to the machines that need them. */
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { secretsRequest, type Secret, type SecretValues } from '../../domain/services/secrets.ts';
-import { FORMAT_METADATA } from '../../domain/stored.ts';
-import type { Clients } from '../cloud/clients.ts';
-import { putObject, readObject } from '../cloud/objects.ts';
+import { secretsRequest, type Secret, type SecretValues } from '../../domain/services/spec/secrets.ts';
+import { FORMAT_METADATA } from '../../domain/store/formats.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { putObject, readObject } from '../cloud/store/objects.ts';
 import { keysOf } from './machine-document.ts';
-import { openClientSecret, registerClients, type ClientsOf } from './registrations.ts';
+import { openClientSecret, registerClients, type ClientsOf } from './oauth2-clients.ts';
 import { sealForMachine } from './seal-for-machine.ts';
 import { openSecret } from './stored-secrets.ts';
 

@@ -1,9 +1,9 @@
 import { DecryptCommand } from '@aws-sdk/client-kms';
-import { readStored } from '../../domain/stored.ts';
-import { secretKey, secretPlace, storedSecretSchema } from '../../domain/services/secret-versions.ts';
-import type { Secret, SecretValues } from '../../domain/services/secrets.ts';
-import type { Clients } from '../cloud/clients.ts';
-import { readObject } from '../cloud/objects.ts';
+import { readStored } from '../../domain/store/formats.ts';
+import { secretKey, secretPlace, storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
+import type { Secret, SecretValues } from '../../domain/services/spec/secrets.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { readObject } from '../cloud/store/objects.ts';
 
 /** What somebody has set: the latest value, unless one is named. */
 export async function openSecret(

@@ -1,6 +1,6 @@
 import { stringify } from 'yaml';
 import type { MachineConfig } from '../../domain/machine-config.ts';
-import { dnsService } from '../../domain/zone/cluster-dns.ts';
+import { dnsService } from '../../domain/zone/layout/cluster-dns.ts';
 import type { MachineFile } from '../host/files.ts';
 
 export const clusterDnsService = ({ cluster }: MachineConfig): MachineFile => ({

@@ -1,7 +1,7 @@
 import { parse, stringify } from 'yaml';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import { addressInRange, nodeName } from '../../domain/pki/facts.ts';
-import { minorOf } from '../../domain/zone/versions.ts';
+import { minorOf } from '../../domain/zone/spec/versions.ts';
 import type { MachineFile } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
 import { providerId } from './environment.ts';

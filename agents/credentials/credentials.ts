@@ -8,7 +8,7 @@ import {
   userFolder,
   wantedSchema,
   type WantedCredentials,
-} from '../../domain/services/credentials.ts';
+} from '../../domain/services/spec/credentials.ts';
 import {
   ensureKeys,
   noteEnds,

@@ -1,4 +1,4 @@
-import { templatePath, UNIT_USER } from '../../domain/services/unit.ts';
+import { templatePath, UNIT_USER } from '../../domain/services/kubernetes/unit.ts';
 import type { MachineFiles } from '../host/files.ts';
 
 /** Whose the files are that a user of a service is given: a unit runs as its template says, by name or number. */

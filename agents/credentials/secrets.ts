@@ -1,4 +1,4 @@
-import { userFolder } from '../../domain/services/credentials.ts';
+import { userFolder } from '../../domain/services/spec/credentials.ts';
 import {
   SECRETS,
   SECRETS_ANNOTATION,
@@ -6,7 +6,7 @@ import {
   secretsRequest,
   wantedSecretsSchema,
   type WantedSecrets,
-} from '../../domain/services/secrets.ts';
+} from '../../domain/services/spec/secrets.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { NodePods } from '../host/pods.ts';
 import { SealedSecrets } from '../host/sealed-secrets.ts';

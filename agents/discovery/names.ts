@@ -1,7 +1,7 @@
 import type { Etcd3 } from 'etcd3';
 import { BORDERS } from '../../domain/discovery/keys.ts';
 import { nameRecords, type NamedMachine } from '../../domain/discovery/names.ts';
-import { readAll, type Projection } from '../../domain/discovery/project.ts';
+import { readAll, type Projection } from '../../domain/discovery/projection.ts';
 import { borderSchema, type Entry, type ServiceViews } from '../../domain/discovery/values.ts';
 import { doAll, put, remove } from './operations.ts';
 

@@ -13,8 +13,8 @@ import {
   SERVICES,
 } from '../../domain/discovery/keys.ts';
 import { readServices, serviceKeys } from '../../domain/discovery/layout.ts';
-import { project, type Projection } from '../../domain/discovery/project.ts';
-import { settle, type Settled } from '../../domain/discovery/settle.ts';
+import { project, type Projection } from '../../domain/discovery/projection.ts';
+import { settle, type Settled } from '../../domain/discovery/pending-changes.ts';
 import type { Entry, Problem, ServiceView, ServiceViews } from '../../domain/discovery/values.ts';
 import { openDiscovery, type DiscoveryAccess } from './client.ts';
 import { Directors } from './directors.ts';

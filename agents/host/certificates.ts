@@ -7,7 +7,7 @@ import { CERTIFICATE_LATE, lateAt, LEFT_METRICS } from '../../domain/machines/mo
 import type { MachineFiles } from './files.ts';
 import { certificateFits, ensureKey, renewalOf, signingRequest } from './key-pairs.ts';
 import type { MachineStore } from './store.ts';
-import { readStored } from '../../domain/stored.ts';
+import { readStored } from '../../domain/store/formats.ts';
 
 /** A certificate that the machine lacks, and the key it shall be of. */
 export interface Missing {

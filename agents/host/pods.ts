@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
-import { NAMESPACE } from '../../domain/services/objects.ts';
+import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { ApiRefusal, type KubernetesApi } from './kubernetes.ts';
 
 /** The parts of a pod that agents of its node look at. */

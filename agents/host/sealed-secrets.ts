@@ -1,10 +1,10 @@
 import { sealedForMachineSchema } from '../../domain/machine-config.ts';
-import { secretsRequest, secretValuesSchema, type SecretValues } from '../../domain/services/secrets.ts';
+import { secretsRequest, secretValuesSchema, type SecretValues } from '../../domain/services/spec/secrets.ts';
 import type { MachineFiles } from './files.ts';
 import { ensureKey, signingRequest } from './key-pairs.ts';
 import { openSealed } from './open-sealed.ts';
 import type { MachineStore } from './store.ts';
-import { readStored } from '../../domain/stored.ts';
+import { readStored } from '../../domain/store/formats.ts';
 
 /** The key that secrets are sealed for: `.key` is added. */
 const KEY = '/var/lib/zonewright/secrets';

@@ -16,8 +16,8 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { machineKeys, type MachineConfig } from '../../domain/machine-config.ts';
-import { SEALING_KEY } from '../../domain/store-keys.ts';
-import { refuseNewerObject } from '../../domain/stored.ts';
+import { SEALING_KEY } from '../../domain/store/keys.ts';
+import { refuseNewerObject } from '../../domain/store/formats.ts';
 
 export interface Fetched {
   /** Hexadecimal. */

@@ -14,7 +14,7 @@ import { monitoringFact } from '../../domain/machines/monitoring.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { agentsOf } from '../../domain/machines/agent.ts';
 import { RELEASE } from '../../domain/release.ts';
-import { borderActivities } from '../../domain/zone/border-activities.ts';
+import { borderActivities } from '../../domain/zone/state/border-activities.ts';
 import { configFiles } from '../configs/index.ts';
 import { ensureKeys, noteEnds, putRequests, readCertificates, stillMissing } from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';

@@ -5,7 +5,7 @@ import { type Agents, agentsOf, unitName } from '../../domain/machines/agent.ts'
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
-import { minorOf } from '../../domain/zone/versions.ts';
+import { minorOf } from '../../domain/zone/spec/versions.ts';
 
 /** What takes a while and needs no certificate: started while the join waits for those. */
 export const EARLY: Readonly<Partial<Record<MachineRole, readonly string[]>>> = {

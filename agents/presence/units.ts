@@ -1,10 +1,10 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { OWN_VARIABLES } from '../../domain/services/attributes.ts';
-import { CREDENTIALS } from '../../domain/services/credentials.ts';
-import { SECRETS } from '../../domain/services/secrets.ts';
-import { templatePath, UNIT_LABEL, unitName } from '../../domain/services/unit.ts';
+import { OWN_VARIABLES } from '../../domain/services/spec/attributes.ts';
+import { CREDENTIALS } from '../../domain/services/spec/credentials.ts';
+import { SECRETS } from '../../domain/services/spec/secrets.ts';
+import { templatePath, UNIT_LABEL, unitName } from '../../domain/services/kubernetes/unit.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { Pod } from '../host/pods.ts';
 import { announcementOf, type Announcement } from './pod.ts';

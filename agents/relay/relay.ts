@@ -4,8 +4,8 @@
  */
 import { sha256Hex } from '../../domain/hash.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
-import { readStored } from '../../domain/stored.ts';
-import { servicesAuthorityKey } from '../../domain/zone/access-steps.ts';
+import { readStored } from '../../domain/store/formats.ts';
+import { servicesAuthorityKey } from '../../domain/zone/steps/access-steps.ts';
 import { hostKeys, invitationSchema, isHost } from '../../domain/hosts.ts';
 import { OWN_KEYS } from '../host/relayed-store.ts';
 import type { MachineStore } from '../host/store.ts';

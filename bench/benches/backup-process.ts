@@ -1,9 +1,9 @@
 /** One backup in a process of its own, told on its input, as the worker of a zone makes it; says what that took. */
 import { readFileSync } from 'node:fs';
-import { backupActs } from '../../activities/acts/backup.ts';
-import { backupsActs } from '../../activities/acts/backups.ts';
-import { connect, type ConnectionOptions } from '../../activities/cloud/clients.ts';
-import type { EtcdAccess } from '../../activities/cloud/etcd.ts';
+import { backupActs } from '../../activities/etcd/backup-mutations.ts';
+import { backupsActs } from '../../activities/etcd/retention-mutations.ts';
+import { connect, type ConnectionOptions } from '../../activities/cloud/aws/clients.ts';
+import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import type { ScratchSettings } from '../../activities/etcd/scratch.ts';
 import { inActivity } from '../../test/activities/run-effect.ts';
 

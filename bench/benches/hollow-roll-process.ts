@@ -1,7 +1,7 @@
 /** Rolls in a zone without machines, in a network of their own; sends what they took. */
-import { parse } from '../../domain/parse.ts';
-import { rollOptionsSchema } from '../../domain/services/roll.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
 import { READY_MS } from '../../test/services/hollow-kubelet.ts';
 import { HollowZone } from '../../test/services/hollow-zone.ts';

@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetch } from 'undici';
-import { keptLogs, type Whose } from '../../clients/access/kept-logs.ts';
+import { keptLogs, type Whose } from '../../clients/access/stored-logs.ts';
 import { TestLogs, TestMachine } from '../../test/agents/log-fixture.ts';
 import type { Bench } from '../bench.ts';
 import { Measurements } from '../measurement.ts';

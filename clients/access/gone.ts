@@ -1,7 +1,7 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { findRecord } from '../operations/records.ts';
 import { findMachine, machinesOf } from '../zones/machines.ts';
 

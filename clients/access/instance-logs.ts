@@ -6,10 +6,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1Pod } from '@kubernetes/client-node';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { NUMBER_LABEL, SERVICE_LABEL } from '../../domain/discovery/values.ts';
-import { NAMESPACE } from '../../domain/services/objects.ts';
-import { lastLines, type LogLine, type LogWish } from '../../domain/logs.ts';
+import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import { lastLines, type LogLine, type LogWish } from '../../domain/logs/logs.ts';
 import { linesOf } from './lines.ts';
-import type { Entry } from './pass.ts';
+import type { Entry } from './credentials.ts';
 
 export interface InstanceLogWish extends LogWish {
   /** Number of the only one that is meant. */

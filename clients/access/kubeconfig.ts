@@ -5,10 +5,10 @@ import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { z } from 'zod';
 import { configHome } from '../../connections/contexts.ts';
-import { parse } from '../../domain/parse.ts';
-import { parseYaml } from '../../domain/yaml.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import type { Entry } from './pass.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { Entry } from './credentials.ts';
 
 const named = z.array(z.looseObject({ name: z.string() })).nullish();
 const schema = z.looseObject({ clusters: named, users: named, contexts: named });

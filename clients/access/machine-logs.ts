@@ -2,9 +2,9 @@
 import { spawn } from 'node:child_process';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { untilTold } from '../until-told.ts';
-import { endOf } from './attend.ts';
+import { endOf } from './foreground.ts';
 import { linesOf } from './lines.ts';
-import { lastLines, type LogLine, type LogWish } from '../../domain/logs.ts';
+import { lastLines, type LogLine, type LogWish } from '../../domain/logs/logs.ts';
 import { shellLine, type Way } from './ssh.ts';
 
 export interface MachineLogWish extends LogWish {

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { findMachine, machinesOf, machineStates, type MachineState } from '../zones/machines.ts';
-import { enter, type Entry } from './pass.ts';
+import { enter, type Entry } from './credentials.ts';
 import { requireSsh } from './programs.ts';
 
 export interface Way {

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { endOf } from './attend.ts';
+import { endOf } from './foreground.ts';
 import { apiPort, withZone, writeKubeconfig } from './kubeconfig.ts';
 import type { Way } from './ssh.ts';
 

@@ -1,8 +1,8 @@
 /** Commands, flags and values that an earlier release had. They work, print a note on stderr, and are hidden from help. */
 import { Option, type Command } from 'commander';
 import { noteDeprecated } from '../../connections/deprecation.ts';
-import { OUTCOMES } from '../../domain/states.ts';
-import { addChoiceCommand } from './op-decide.ts';
+import { OUTCOMES } from '../../domain/operations/states.ts';
+import { addChoiceCommand } from './op/decide.ts';
 
 export function addDeprecatedSpellings(program: Command): void {
   addOpSkip(commandAt(program, 'op'));

@@ -4,7 +4,7 @@ import { mindReaders } from '../terminal/readers.ts';
 import { outputOf } from '../terminal/output.ts';
 import { buildProgram } from './program.ts';
 import { runCommand } from './run.ts';
-import { SERVER_COMMANDS } from './servers.ts';
+import { SERVER_COMMANDS } from './servers/servers.ts';
 
 const args = process.argv.slice(2);
 const isServer = SERVER_COMMANDS.includes(args.find((arg) => !arg.startsWith('-')) ?? '');

@@ -1,33 +1,33 @@
 /** The tree of nouns and verbs. A noun's file adds its own part and imports what is heavy only when a verb runs. */
 import { Command } from 'commander';
 import project from '../../package.json' with { type: 'json' };
-import { addAwsCommands } from './aws.ts';
-import { addCompletionCommand } from './completion.ts';
-import { addContextCommands } from './context.ts';
-import { addDashboardCommand } from './dashboard.ts';
+import { addAwsCommands } from './setup/aws.ts';
+import { addCompletionCommand } from './shell/completion.ts';
+import { addContextCommands } from './setup/context.ts';
+import { addDashboardCommand } from './servers/dashboard.ts';
 import { addDeprecatedSpellings } from './deprecated.ts';
-import { addDoctorCommand } from './doctor.ts';
-import { addEtcdCommands } from './etcd.ts';
-import { addHelpCommand } from './help.ts';
-import { addImageCommands } from './image.ts';
-import { addInitCommand } from './init.ts';
-import { addMetricsCommands } from './metrics.ts';
-import { addMigrateCommand } from './migrate.ts';
-import { addNodeCommands } from './node.ts';
-import { addNotifyCommands } from './notify.ts';
-import { addOpCommands } from './op.ts';
-import { addPkiCommands } from './pki.ts';
+import { addDoctorCommand } from './setup/doctor.ts';
+import { addEtcdCommands } from './etcd/commands.ts';
+import { addHelpCommand } from './shell/help.ts';
+import { addImageCommands } from './image/commands.ts';
+import { addInitCommand } from './setup/init.ts';
+import { addMetricsCommands } from './servers/metrics.ts';
+import { addMigrateCommand } from './zone/migrate.ts';
+import { addNodeCommands } from './node/commands.ts';
+import { addNotifyCommands } from './servers/notify.ts';
+import { addOpCommands } from './op/commands.ts';
+import { addPkiCommands } from './service/pki.ts';
 import { commandsOf } from './run.ts';
-import { addSandboxCommands } from './sandbox.ts';
-import { addSecretCommands } from './secret.ts';
-import { addServerCommands } from './servers.ts';
-import { addServiceCommands } from './service.ts';
-import { addSlackCommands } from './slack.ts';
-import { addScheduleCommands } from './schedule.ts';
-import { addStartCommand } from './start.ts';
-import { addToolchainCommands } from './toolchain.ts';
-import { addWorkersCommands } from './workers.ts';
-import { addZoneCommands } from './zone.ts';
+import { addSandboxCommands } from './sandbox/commands.ts';
+import { addSecretCommands } from './service/secret.ts';
+import { addServerCommands } from './servers/servers.ts';
+import { addServiceCommands } from './service/commands.ts';
+import { addSlackCommands } from './servers/slack.ts';
+import { addScheduleCommands } from './etcd/schedule.ts';
+import { addStartCommand } from './sandbox/start.ts';
+import { addToolchainCommands } from './setup/toolchain.ts';
+import { addWorkersCommands } from './servers/workers.ts';
+import { addZoneCommands } from './zone/commands.ts';
 
 const NOUNS = [
   addStartCommand,

@@ -1,5 +1,5 @@
 /** Pages for people who would rather look than type: each shows what commands print, and changes nothing. */
-import { moment } from '../../domain/moment.ts';
+import { moment } from '../../domain/text/time.ts';
 import { pageOf } from '../pictures/page.ts';
 import { escaped } from '../pictures/svg.ts';
 import { drawZone } from '../pictures/zone.ts';

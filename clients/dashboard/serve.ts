@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
 import { escaped } from '../pictures/svg.ts';
 import { pageAt, type Ask } from './pages.ts';
 

@@ -2,12 +2,12 @@
 import type { Role } from '@aws-sdk/client-iam';
 import { loadEc2, loadIam, withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { workerRole } from '../../domain/account-names.ts';
+import { workerRole } from '../../domain/aws/account-names.ts';
 import type { InputIssue } from '../../domain/errors.ts';
-import { partitionOf } from '../../domain/partitions.ts';
-import type { WorkerRole } from '../../domain/policy-hosts.ts';
+import { partitionOf } from '../../domain/aws/partitions.ts';
+import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
 import { BALANCER_PREFIX } from '../../domain/resources/load-balancer.ts';
-import { workerPolicy, type PolicyPlace, type PolicyStatement } from '../../domain/worker-policies.ts';
+import { workerPolicy, type PolicyPlace, type PolicyStatement } from '../../domain/iam/worker-policies.ts';
 import { callerOf, type Caller } from '../account.ts';
 import { isDenied, type Skip } from './skipping.ts';
 

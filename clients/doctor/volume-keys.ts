@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { loadEc2, loadKms, type AwsClients } from '../../connections/aws.ts';
 import type { InputIssue } from '../../domain/errors.ts';
-import { VOLUME_KEY_ACTIONS } from '../../domain/volume-keys.ts';
-import type { ZoneSpec } from '../../domain/zone/spec.ts';
+import { VOLUME_KEY_ACTIONS } from '../../domain/aws/volume-keys.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { isDenied, type Skip } from './skipping.ts';
 
 export interface KeyUse {

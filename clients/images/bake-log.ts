@@ -1,6 +1,6 @@
 /** Follows what the machines of a bake write into the zone store while they work. */
 import { GetObjectCommand, paginateListObjectsV2 } from '@aws-sdk/client-s3';
-import { bakePrefix } from '../../domain/archive.ts';
+import { bakePrefix } from '../../domain/image/archive.ts';
 import { everything } from '../../domain/pages.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 

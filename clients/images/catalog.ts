@@ -2,7 +2,7 @@
 import type { Image } from '@aws-sdk/client-ec2';
 import { everything } from '../../domain/pages.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { loadEc2, type AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { instancesWith } from '../instances.ts';

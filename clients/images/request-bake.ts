@@ -4,7 +4,7 @@ import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bak
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { kubernetesOf, type Extra, type Recipe } from '../../domain/recipe.ts';
 import { RELEASE } from '../../domain/release.ts';
-import type { ZoneSpec } from '../../domain/zone/spec.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { mustBeAccount } from '../account.ts';
 import { mustHaveQuota } from '../quotas.ts';
 import { placeMachines } from '../offers.ts';

@@ -4,9 +4,9 @@ import { AGENTS } from '../../domain/agents.ts';
 import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/plan.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
 import { everything } from '../../domain/pages.ts';
-import { outdatedImage, type Tags } from '../../domain/zone/releases.ts';
-import type { ZoneSpec } from '../../domain/zone/spec.ts';
-import { otherKubernetes } from '../../domain/zone/versions.ts';
+import { outdatedImage, type Tags } from '../../domain/zone/state/releases.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import { otherKubernetes } from '../../domain/zone/spec/versions.ts';
 
 const { paginateDescribeImages } = loadEc2();
 

@@ -3,7 +3,7 @@ import { Gauge, Registry } from 'prom-client';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { listBackups } from '../etcd/backups.ts';
 import { listManifests } from '../zones/manifests.ts';
 

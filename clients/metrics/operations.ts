@@ -2,7 +2,7 @@
 import type { Client } from '@temporalio/client';
 import { Counter, Gauge, Registry } from 'prom-client';
 import { operations } from '../../domain/operations.ts';
-import { OUTCOMES } from '../../domain/states.ts';
+import { OUTCOMES } from '../../domain/operations/states.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
 
 /** Temporal may list an ending so much later than it happened. */

@@ -1,8 +1,12 @@
 import type { Session } from '../../connections/session.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { followsInstances, targetsOf, type TargetGroup } from '../../domain/services/targets.ts';
-import { readGround } from '../services/ground.ts';
-import { lookAtDiscovery } from '../zones/look.ts';
+import {
+  followsInstances,
+  targetsOf,
+  type TargetGroup,
+} from '../../domain/services/state/metrics-targets.ts';
+import { readGround } from '../services/zone-state.ts';
+import { lookAtDiscovery } from '../zones/inspect.ts';
 
 /**
  * Whom Prometheus is to ask for the metrics of a zone's services at this moment.

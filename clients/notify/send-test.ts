@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { reasonOf } from '../../domain/reasons/failure.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
 import { send } from './send.ts';
 import type { Receiver } from './settings.ts';
 

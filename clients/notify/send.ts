@@ -4,7 +4,7 @@ import { createHmac } from 'node:crypto';
 import { promisify } from 'node:util';
 import { outboundFetch } from '../../connections/proxy.ts';
 import { escaped, escapedLine, inline, link, UNPARSED } from '../mrkdwn.ts';
-import { printableMessage } from '../../domain/printable.ts';
+import { printableMessage } from '../../domain/text/printable.ts';
 import type { Notification } from './notification.ts';
 import type { Receiver } from './settings.ts';
 

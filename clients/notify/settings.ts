@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
 import { operations } from '../../domain/operations.ts';
-import { parse } from '../../domain/parse.ts';
-import { zoneNameSchema } from '../../domain/zone/zone-names.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 import { secret, type Environment } from '../secret.ts';
 import { readYamlFile } from '../yaml-file.ts';
 import { EVENTS } from './notification.ts';

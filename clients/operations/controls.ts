@@ -3,14 +3,15 @@ import {
   WorkflowNotFoundError,
   WorkflowUpdateFailedError,
   WorkflowUpdateRPCTimeoutOrCancelledError,
+  type Client,
+  type WorkflowExecutionDescription,
 } from '@temporalio/client';
-import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
-import { InvalidInput } from '../../domain/errors.ts';
-import { inputLimitIssue } from '../../domain/limits.ts';
-import { firstRunOf } from '../../domain/operation-id.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { TAKEN_UP_MS } from '../../connections/pollers.ts';
-import { withRedactedReason } from '../../domain/people.ts';
+import { InvalidInput } from '../../domain/errors.ts';
+import { inputLimitIssue } from '../../domain/input/limits.ts';
+import { firstRunOf } from '../../domain/operations/operation-id.ts';
+import { withRedactedReason } from '../../domain/text/people.ts';
 import { actor } from './actor.ts';
 import { describeWorkflow } from './describe.ts';
 

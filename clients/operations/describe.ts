@@ -2,8 +2,8 @@
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 import { noteDeprecated } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { operationOf } from '../../domain/operation-id.ts';
-import { queryMatch } from '../../domain/visibility-query.ts';
+import { operationOf } from '../../domain/operations/operation-id.ts';
+import { queryMatch } from '../../domain/text/visibility-query.ts';
 
 /** Of `roll-zone03-web.c2ca84dc` the workflow id and the end of its first run's id. */
 const ONE_RUN = /^(.+)\.([0-9a-f]{8})$/;

@@ -4,7 +4,7 @@ import { DefaultFailureConverter, defaultPayloadConverter } from '@temporalio/co
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { canBeQueried, unpolledQueues } from '../../connections/pollers.ts';
 import type { Explanation, Progress, Retry, StepView } from '../../domain/explain.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
 import { describeWorkflow } from './describe.ts';
 import { endOf, type OperationFailure } from './outcome.ts';
 import { isFailing } from './retries.ts';

@@ -1,11 +1,11 @@
 /** Operations as a client sees them: started, listed, described. */
 import type { Client, WorkflowExecutionInfo } from '@temporalio/client';
 import type { Explanation } from '../../domain/explain.ts';
-import { operationOf, type Run } from '../../domain/operation-id.ts';
+import { operationOf, type Run } from '../../domain/operations/operation-id.ts';
 import { operations } from '../../domain/operations.ts';
-import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
-import type { OperationOutcome, OperationState } from '../../domain/states.ts';
-import { queryMatch } from '../../domain/visibility-query.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import type { OperationOutcome, OperationState } from '../../domain/operations/states.ts';
+import { queryMatch } from '../../domain/text/visibility-query.ts';
 import { describeWorkflow, LAST_RUN } from './describe.ts';
 
 export interface OperationSummary {

@@ -1,7 +1,6 @@
 /** How an operation has ended. */
-import { ApplicationFailure, WorkflowFailedError } from '@temporalio/client';
-import type { Client } from '@temporalio/client';
-import { reasonOf } from '../../domain/reasons/failure.ts';
+import { ApplicationFailure, WorkflowFailedError, type Client } from '@temporalio/client';
+import { reasonOf } from '../../domain/failures/failure.ts';
 
 export interface OperationFailure {
   readonly type: string;

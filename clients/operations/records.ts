@@ -5,7 +5,7 @@ import type { AwsClients } from '../../connections/aws.ts';
 import { listObjects, readDocument } from '../../connections/zone-store.ts';
 import { partsOf } from './describe.ts';
 import type { OperationSummary } from './operations.ts';
-import { skipUnreadable } from '../../domain/stored.ts';
+import { skipUnreadable } from '../../domain/store/formats.ts';
 import { warnUnreadable } from '../unreadable.ts';
 
 export const recordSchema = z.looseObject({

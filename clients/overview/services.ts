@@ -1,6 +1,6 @@
-import { instancesText } from '../../domain/services/instances.ts';
-import type { ServicesGround } from '../../domain/services/ground.ts';
-import { urlsOf } from '../../domain/services/urls.ts';
+import { instancesText } from '../../domain/services/state/instances.ts';
+import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import { urlsOf } from '../../domain/services/state/urls.ts';
 import type { NodeState } from '../../domain/cluster.ts';
 
 /** A service as those see it who ask for its zone. */

@@ -1,7 +1,7 @@
 /** Looks at several places, of which some may not answer: those are named, and keep nothing else from being shown. */
 import { ClientError } from '../../connections/errors.ts';
 import { isSilence } from '../../connections/silence.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
 
 export interface Unseen {
   /** `EC2`, `Kubernetes` … */

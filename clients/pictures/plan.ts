@@ -1,7 +1,7 @@
 /** A plan as a picture: the zone as it will be, and what becomes of each machine. */
-import type { MachinePlan } from '../../domain/zone/layout.ts';
-import { natLetters } from '../../domain/zone/network-steps.ts';
-import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec.ts';
+import type { MachinePlan } from '../../domain/zone/layout/layout.ts';
+import { natLetters } from '../../domain/zone/steps/network-steps.ts';
+import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { Card, Chip } from './cards.ts';
 import { drawLayout } from './zone.ts';
 

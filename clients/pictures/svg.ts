@@ -1,5 +1,5 @@
 /** Shapes of which pictures are drawn. Each picture lies on a sheet of its own, so it is read on dark pages as on light ones. */
-import { printableLines } from '../../domain/printable.ts';
+import { printableLines } from '../../domain/text/printable.ts';
 import { cellText, columnsOf, cutToColumns } from '../terminal/columns.ts';
 
 export const INK = '#1f2933';

@@ -1,8 +1,8 @@
 /** An operation as a picture: when each step ran, what it waits for, and who decided what. */
 import { duration } from '../../domain/durations.ts';
 import { pausedBy, type Decision, type Explanation, type StepView } from '../../domain/explain.ts';
-import { moment } from '../../domain/moment.ts';
-import { personName } from '../../domain/people.ts';
+import { moment } from '../../domain/text/time.ts';
+import { personName } from '../../domain/text/people.ts';
 import { isFailing } from '../operations/retries.ts';
 import type { Documents } from '../terminal/documents.ts';
 import { escaped, fitting, INK, PAPER, QUIET, sheet, text, widthOf } from './svg.ts';

@@ -5,11 +5,11 @@ import {
   type SubnetName,
   type SubnetPlan,
   type ZoneAddresses,
-} from '../../domain/zone/addresses.ts';
-import { addressesOf } from '../../domain/zone/layout.ts';
-import { machineNamed } from '../../domain/zone/machine-names.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { gatewayFor, type Letter } from '../../domain/zone/network-steps.ts';
+} from '../../domain/zone/layout/addresses.ts';
+import { addressesOf } from '../../domain/zone/layout/layout.ts';
+import { machineNamed } from '../../domain/zone/layout/machine-names.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { gatewayFor, type Letter } from '../../domain/zone/steps/network-steps.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { MachineView } from '../zones/machines.ts';
 import { drawCard, stack, TONES, type Card, type Chip, type Placed } from './cards.ts';

@@ -4,9 +4,9 @@ import { dirname, resolve } from 'node:path';
 import { contextPath, loadContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { contextSchema } from '../../domain/context.ts';
-import { parse } from '../../domain/parse.ts';
-import { parseYaml } from '../../domain/yaml.ts';
-import { zoneDomain, zoneName, zoneSpecSchema } from '../../domain/zone/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
+import { zoneDomain, zoneName, zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import {
   CONTEXT_OPTIONS,
   flagOf,

@@ -3,10 +3,10 @@ import { z } from 'zod';
 import { SANDBOX } from '../../connections/contexts.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { text } from '../../domain/zone/fields.ts';
-import { zoneFileSchema } from '../../domain/zone/spec.ts';
-import { DEFAULT_KUBERNETES } from '../../domain/zone/versions.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { text } from '../../domain/zone/spec/fields.ts';
+import { zoneFileSchema } from '../../domain/zone/spec/spec.ts';
+import { DEFAULT_KUBERNETES } from '../../domain/zone/spec/versions.ts';
 
 /** The flags of `zonewright init` for a project on AWS. */
 export interface ProjectOptions {

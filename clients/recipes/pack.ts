@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { pack, type Pack } from 'tar-stream';
 import { AGENTS } from '../../domain/agents.ts';
-import { byPath, canonicalListing, type ArchiveEntry } from '../../domain/archive.ts';
+import { byPath, canonicalListing, type ArchiveEntry } from '../../domain/image/archive.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { unitName } from '../../domain/machines/agent.ts';
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';
@@ -15,7 +15,7 @@ import { EXTRAS, type Extra, type Recipe } from '../../domain/recipe.ts';
 import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
 import { recipeForBuilder } from '../credentials-in-files.ts';
 import { FileHashes } from './hashes.ts';
-import type { ArchiveSource } from './possible.ts';
+import type { ArchiveSource } from './validate.ts';
 import { readRecipe } from './read-recipe.ts';
 import { collectSources, type ToolResolver } from './sources.ts';
 

@@ -1,7 +1,7 @@
 /** Reads a recipe folder, and the built-in recipe if the folder extends it. */
 import { basename, join } from 'node:path';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
+import { parse } from '../../domain/input/parse.ts';
 import {
   BUILTIN_RECIPE,
   kubernetesOf,
@@ -11,7 +11,7 @@ import {
   type Recipe,
 } from '../../domain/recipe.ts';
 import { together } from '../../domain/together.ts';
-import { DEFAULT_KUBERNETES, minorOf } from '../../domain/zone/versions.ts';
+import { DEFAULT_KUBERNETES, minorOf } from '../../domain/zone/spec/versions.ts';
 import { readYamlFile } from '../yaml-file.ts';
 import { checkSources, type RecipeLayer, type ToolResolver } from './sources.ts';
 

@@ -11,7 +11,7 @@ import type { Recipe, RecipeFile, RecipeSources } from '../../domain/recipe.ts';
 import { together } from '../../domain/together.ts';
 import { withBasicAuth } from '../basic-auth.ts';
 import type { FileHashes } from './hashes.ts';
-import { impossible, mustBeRunnable, type ArchiveSource } from './possible.ts';
+import { impossible, mustBeRunnable, type ArchiveSource } from './validate.ts';
 
 /** The image that a tool goes into. */
 export interface ImageTarget {

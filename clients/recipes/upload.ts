@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
 import { HeadObjectCommand, PutObjectCommand, S3ServiceException, type S3Client } from '@aws-sdk/client-s3';
-import { recipeKey } from '../../domain/archive.ts';
+import { recipeKey } from '../../domain/image/archive.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { FORMAT_METADATA, refuseNewerObject } from '../../domain/stored.ts';
+import { FORMAT_METADATA, refuseNewerObject } from '../../domain/store/formats.ts';
 import type { PackedRecipe } from './pack.ts';
 
 /** Where the builder finds a recipe, and what it must be. A reference small enough for any history. */

@@ -1,9 +1,9 @@
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { duration } from '../../domain/durations.ts';
-import type { AdoptionPlan, Odd } from '../../domain/zone/adopt.ts';
+import type { AdoptionPlan, Odd } from '../../domain/zone/operations/adopt.ts';
 import { table } from '../terminal/output.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { lookAtFoundZone } from '../zones/look.ts';
+import { lookAtFoundZone } from '../zones/inspect.ts';
 import { rulesText } from '../zones/watch.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';

@@ -1,9 +1,15 @@
-import { applyText, changedBy, changesAnything, outlineOf, planApply } from '../../domain/services/apply.ts';
+import {
+  applyText,
+  changedBy,
+  changesAnything,
+  outlineOf,
+  planApply,
+} from '../../domain/services/plan/apply.ts';
 import { withAws } from '../../connections/aws.ts';
-import { withRegistrations } from '../../domain/services/registrations.ts';
-import { servicesText, type ServicesSpec } from '../../domain/services/spec.ts';
-import type { ServicesGround } from '../../domain/services/ground.ts';
-import { mustKnow, readGround } from '../services/ground.ts';
+import { withRegistrations } from '../../domain/services/state/registrations.ts';
+import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import { mustKnow, readGround } from '../services/zone-state.ts';
 import { sendServices } from '../services/send-services.ts';
 import { readServices } from '../services/read-services.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';

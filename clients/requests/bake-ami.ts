@@ -1,7 +1,7 @@
 import { asClientError, withAws } from '../../connections/aws.ts';
 import { bakeId } from '../../domain/image/bake.ts';
-import { parse } from '../../domain/parse.ts';
-import { supportedKubernetesVersion } from '../../domain/zone/fields.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { supportedKubernetesVersion } from '../../domain/zone/spec/fields.ts';
 import { followBakeLog } from '../images/bake-log.ts';
 import { requestBake, sendRecipe, type BakeRequest, type Builder } from '../images/request-bake.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';

@@ -1,4 +1,4 @@
-import { driftText } from '../../domain/zone/drift.ts';
+import { driftText } from '../../domain/zone/operations/drift.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';

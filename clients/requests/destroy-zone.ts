@@ -2,16 +2,16 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { leadsTo } from '../../domain/environment.ts';
-import { destroyHash, planDestroy } from '../../domain/zone/destroy.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { stillLedText, unseenText, type StillLed } from '../../domain/zone/still-led.ts';
+import { destroyHash, planDestroy } from '../../domain/zone/operations/destroy.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { stillLedText, unseenText, type StillLed } from '../../domain/zone/dns/live-records.ts';
 import { table } from '../terminal/output.ts';
 import { namesLedTo, readEnvironment } from '../zones/environment.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 import { clusterMadeIn, endingLines } from './zone-ending.ts';
-import { readGroundIn } from '../services/ground.ts';
+import { readGroundIn } from '../services/zone-state.ts';
 
 /** @throws {ClientError} when there is no such zone, it is destroyed already, or the names of the environment lead to it */
 export async function prepareDestroyZone(

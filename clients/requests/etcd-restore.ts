@@ -1,13 +1,13 @@
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { uncomparedOf } from '../../domain/etcd/proof.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { planRestore, type RestorePlan } from '../../domain/zone/restore.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { planRestore, type RestorePlan } from '../../domain/zone/operations/restore.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { backupsOf, chooseBackup } from '../etcd/backups.ts';
-import { readGroundIn } from '../services/ground.ts';
+import { readGroundIn } from '../services/zone-state.ts';
 import { duration } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { mustHaveBordersFor, mustHaveUsableImage } from '../zones/releases.ts';

@@ -1,8 +1,8 @@
 import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { labelsText, planLabels, wantedLabels, type LabelPlan } from '../../domain/zone/label.ts';
-import { readGroundIn } from '../services/ground.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { labelsText, planLabels, wantedLabels, type LabelPlan } from '../../domain/zone/operations/label.ts';
+import { readGroundIn } from '../services/zone-state.ts';
 import { table } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { findMachine } from '../zones/machines.ts';

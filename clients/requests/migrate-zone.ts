@@ -4,15 +4,19 @@ import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { temporalFromMachines } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readText } from '../../connections/zone-store.ts';
-import { keeperId } from '../../domain/keeper/leases.ts';
+import { keeperId } from '../../domain/lock/leases.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { scheduleKey } from '../../domain/schedules.ts';
-import { ruleChanges } from '../../domain/zone/amend.ts';
-import { isOlder } from '../../domain/zone/border-activities.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { planMigration, type MigratePlan, type MigrateRequest } from '../../domain/zone/migrate.ts';
-import { imageRelease } from '../../domain/zone/releases.ts';
+import { ruleChanges } from '../../domain/zone/operations/amend.ts';
+import { isOlder } from '../../domain/zone/state/border-activities.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import {
+  planMigration,
+  type MigratePlan,
+  type MigrateRequest,
+} from '../../domain/zone/operations/migrate.ts';
+import { imageRelease } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { sendRecipeForHosts } from '../images/request-bake.ts';
 import { listOperations } from '../operations/operations.ts';

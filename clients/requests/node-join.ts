@@ -1,8 +1,13 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { costsText, monthlyCosts, type Costs } from '../../domain/costs.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import { JOINING_ROLES, planJoin, type JoinPlan, type JoinRequest } from '../../domain/zone/join.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import {
+  JOINING_ROLES,
+  planJoin,
+  type JoinPlan,
+  type JoinRequest,
+} from '../../domain/zone/operations/join.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findZoneImage, type ImageFacts } from '../images/source-image.ts';
 import { placeMachines } from '../offers.ts';

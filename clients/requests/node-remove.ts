@@ -1,17 +1,17 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import type { NodeLoad } from '../../domain/zone/drain.ts';
-import { ofMachine } from '../../domain/zone/machine-names.ts';
-import { aboutZone, partsOf } from '../../domain/zone/manifest.ts';
-import { planRemove, type RemovePlan } from '../../domain/zone/remove.ts';
+import type { NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
+import { ofMachine } from '../../domain/zone/layout/machine-names.ts';
+import { aboutZone, partsOf } from '../../domain/zone/state/manifest.ts';
+import { planRemove, type RemovePlan } from '../../domain/zone/operations/remove.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { lookAtNode } from '../zones/look.ts';
+import { lookAtNode } from '../zones/inspect.ts';
 import { findMachine, machinesOf, machineStates, type MachineState } from '../zones/machines.ts';
 import { mustHaveBordersFor } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
 import { isHost } from '../../domain/hosts.ts';
-import { dataVolumeStep } from '../../domain/zone/slot-steps.ts';
+import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import { withBlockingBudgets } from '../terminal/deprecated-fields.ts';
 
 export interface RemoveWish {

@@ -1,10 +1,10 @@
 import { withAws } from '../../connections/aws.ts';
 import { monthlyCosts } from '../../domain/costs.ts';
-import { planReplace } from '../../domain/zone/replace.ts';
+import { planReplace } from '../../domain/zone/operations/replace.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { readPrices } from '../prices.ts';
 import { activeZone } from '../zones/find-zone.ts';
-import { lookAtNode } from '../zones/look.ts';
+import { lookAtNode } from '../zones/inspect.ts';
 import { findMachine, machineStates } from '../zones/machines.ts';
 import { mustHaveBordersFor } from '../zones/releases.ts';
 import { joinedText, joinText, mustBeOffered, mustHaveRoom } from './node-join.ts';

@@ -1,12 +1,12 @@
 import { withAws } from '../../connections/aws.ts';
-import { leadsAlready } from '../../domain/zone/leading-records.ts';
+import { leadsAlready } from '../../domain/zone/dns/environment-records.ts';
 import {
   forgottenAfterSeconds,
   hostedZoneOf,
   leadingText,
   planPromotion,
   type PromotePlan,
-} from '../../domain/zone/promote.ts';
+} from '../../domain/zone/operations/promote.ts';
 import { table } from '../terminal/output.ts';
 import { readEnvironment, recordSetsOf } from '../zones/environment.ts';
 import { activeZone } from '../zones/find-zone.ts';

@@ -1,5 +1,5 @@
-import { parse } from '../../domain/parse.ts';
-import { rollOptionsSchema, type RollOptions } from '../../domain/services/roll.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { rollOptionsSchema, type RollOptions } from '../../domain/services/plan/roll.ts';
 
 /** How a roll goes about it, as people say it; durations in milliseconds. */
 export interface RollWish {

@@ -1,9 +1,9 @@
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { serviceSchema } from '../../domain/services/service.ts';
-import { endpointsIn } from '../../domain/services/endpoints.ts';
-import type { ServicesSpec } from '../../domain/services/spec.ts';
-import { parse } from '../../domain/parse.ts';
-import { mustKnow, readGround } from '../services/ground.ts';
+import { serviceSchema } from '../../domain/services/spec/service.ts';
+import { endpointsIn } from '../../domain/services/spec/endpoints.ts';
+import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { mustKnow, readGround } from '../services/zone-state.ts';
 import { readServices, withImages } from '../services/read-services.ts';
 import { readRevisions, revisionBefore } from '../services/revisions.ts';
 import { refuseServiceCredentials } from '../credentials-in-files.ts';

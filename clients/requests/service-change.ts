@@ -5,12 +5,12 @@ import {
   mustChange,
   wishHash,
   type ServiceWish,
-} from '../../domain/services/change.ts';
-import { changesText } from '../../domain/services/difference.ts';
-import { definitionsOf, mustBeFree } from '../../domain/services/free.ts';
-import type { ServicesGround } from '../../domain/services/ground.ts';
-import { withRegistrations } from '../../domain/services/registrations.ts';
-import { withoutEffect } from '../../domain/services/shape.ts';
+} from '../../domain/services/plan/change.ts';
+import { changesText } from '../../domain/services/plan/difference.ts';
+import { definitionsOf, mustBeFree } from '../../domain/services/plan/free-names.ts';
+import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import { withRegistrations } from '../../domain/services/state/registrations.ts';
+import { withoutEffect } from '../../domain/services/kubernetes/shape.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import { rollOptionsOf, type RollWish } from './roll-options.ts';
@@ -57,7 +57,7 @@ async function behindOther(
   wish: ServiceWish,
   { supersede = false }: RollWish,
 ): Promise<Request> {
-  const { rollAtWork, superseding } = await import('./second-roll.ts');
+  const { rollAtWork, superseding } = await import('./concurrent-roll.ts');
   const first = await rollAtWork(await temporal(), request.id);
   if (first === undefined) return request;
   const { service, spec } = wish;

@@ -1,7 +1,7 @@
 /** Options that every operation can be started with, from wherever: each is written here and nowhere else. */
 import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import { inputLimitIssue } from '../../domain/limits.ts';
+import { inputLimitIssue } from '../../domain/input/limits.ts';
 import type { operationInput } from '../../domain/operations/row.ts';
 import { durationMs } from '../duration.ts';
 

@@ -1,11 +1,10 @@
-import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
-import type { Client, WorkflowHandle } from '@temporalio/client';
-import { operations, type OperationType } from '../../domain/operations.ts';
-import { QUEUES } from '../../domain/queues.ts';
-import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
+import { WorkflowExecutionAlreadyStartedError, type Client, type WorkflowHandle } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { escapeMarkdown } from '../../domain/markdown.ts';
-import { personName, reasonSuffix, withRedactedReason } from '../../domain/people.ts';
+import { operations, type OperationType } from '../../domain/operations.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { QUEUES } from '../../domain/queues.ts';
+import { escapeMarkdown } from '../../domain/text/markdown.ts';
+import { personName, reasonSuffix, withRedactedReason } from '../../domain/text/people.ts';
 import type { Asker } from './start-options.ts';
 
 interface Start {

@@ -1,15 +1,15 @@
 /** The plan of an update for people: as a diff, and as a picture. */
 import { monthlyCosts, type Costs, type PriceList } from '../../domain/costs.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { slotAddress } from '../../domain/zone/addresses.ts';
-import { ruleChanges } from '../../domain/zone/amend.ts';
-import { labelsText } from '../../domain/zone/label.ts';
-import { addressesOf } from '../../domain/zone/layout.ts';
-import { machineNamed } from '../../domain/zone/machine-names.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import type { ReplacePlan } from '../../domain/zone/replace.ts';
-import type { UpdateMove } from '../../domain/zone/update-core.ts';
-import { updateOutline, type UpdatePlan } from '../../domain/zone/update.ts';
+import { slotAddress } from '../../domain/zone/layout/addresses.ts';
+import { ruleChanges } from '../../domain/zone/operations/amend.ts';
+import { labelsText } from '../../domain/zone/operations/label.ts';
+import { addressesOf } from '../../domain/zone/layout/layout.ts';
+import { machineNamed } from '../../domain/zone/layout/machine-names.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
+import type { UpdateMove } from '../../domain/zone/operations/update-core.ts';
+import { updateOutline, type UpdatePlan } from '../../domain/zone/operations/update.ts';
 import type { Fate } from '../pictures/plan.ts';
 import { quotasText, type QuotaUse } from '../quotas.ts';
 import { table } from '../terminal/output.ts';

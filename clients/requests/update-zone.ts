@@ -1,9 +1,9 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { isSame } from '../../domain/same.ts';
-import type { JoinPlan } from '../../domain/zone/join.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { zoneName } from '../../domain/zone/spec.ts';
-import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/update.ts';
+import type { JoinPlan } from '../../domain/zone/operations/join.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { zoneName } from '../../domain/zone/spec/spec.ts';
+import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { imageOf, refuseOtherPlace, UNBAKED } from '../zones/prepare.ts';
@@ -75,7 +75,7 @@ async function drainedBy(
 ): Promise<string[]> {
   const going = moves.flatMap(({ remove }) => (remove?.role === 'worker' ? [remove.machine] : []));
   if (going.length === 0) return [];
-  const { readGroundIn } = await import('../services/ground.ts');
+  const { readGroundIn } = await import('../services/zone-state.ts');
   const { recorded } = await readGroundIn(aws, bucket, manifest);
   return Object.entries(recorded).flatMap(([service, { placement }]) =>
     placement === undefined || going.some((machine) => machine in placement.nodes) ? [service] : [],

@@ -1,9 +1,9 @@
 import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { mustBeLost, type WipePlan } from '../../domain/zone/wipe.ts';
+import { mustBeLost, type WipePlan } from '../../domain/zone/operations/wipe.ts';
 import { table } from '../terminal/output.ts';
 import { readEnvironment } from '../zones/environment.ts';
-import { lookAtLostZone } from '../zones/look.ts';
+import { lookAtLostZone } from '../zones/inspect.ts';
 import { readManifest } from '../zones/manifests.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';

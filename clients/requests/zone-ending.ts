@@ -1,7 +1,7 @@
 /** What ends with a zone beside its parts, for those who approve its destruction or its upgrade. */
-import type { ClusterMade } from '../../domain/zone/cluster-made.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { lookAtClusterMade } from '../zones/look.ts';
+import type { ClusterMade } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { lookAtClusterMade } from '../zones/inspect.ts';
 import type { Sources } from './sources.ts';
 
 /** What a cluster has made; undefined where nobody can tell, since a zone that is dead has a plan, too. */

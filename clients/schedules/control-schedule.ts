@@ -3,7 +3,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { storedSchedule, type KeptSchedule } from '../../domain/schedules.ts';
 import { actor } from '../operations/actor.ts';
 import { mustDescribe } from '../operations/read-schedules.ts';
-import { reasonSuffix } from '../../domain/people.ts';
+import { reasonSuffix } from '../../domain/text/people.ts';
 
 /**
  * @returns what the zone store is to keep of it

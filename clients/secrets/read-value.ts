@@ -2,8 +2,8 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { MOST_BYTES } from '../../domain/services/secret-versions.ts';
-import { secretName } from '../../domain/services/secrets.ts';
+import { MOST_BYTES } from '../../domain/services/state/secret-versions.ts';
+import { secretName } from '../../domain/services/spec/secrets.ts';
 
 /**
  * The value that somebody gives to a secret. No message has it.

@@ -1,8 +1,8 @@
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { createCipheriv, randomBytes } from 'node:crypto';
 import type { AwsClients } from '../../connections/aws.ts';
-import { FORMAT_METADATA } from '../../domain/stored.ts';
-import { resourceSecretsKey } from '../../domain/zone/resource-secrets.ts';
+import { FORMAT_METADATA } from '../../domain/store/formats.ts';
+import { resourceSecretsKey } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import { seal } from './store.ts';
 
 /**

@@ -12,8 +12,8 @@ import {
   readSeen,
   writeOver,
 } from '../../connections/zone-store.ts';
-import { readStored, skipUnreadable, type OnUnreadable } from '../../domain/stored.ts';
-import { secretsOf } from '../../domain/services/record.ts';
+import { readStored, skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
+import { secretsOf } from '../../domain/services/state/record.ts';
 import {
   SECRETS_FOLDER,
   secretKey,
@@ -24,9 +24,9 @@ import {
   type KnownSecrets,
   type SecretVersion,
   type StoredSecret,
-} from '../../domain/services/secret-versions.ts';
-import { SEALING_KEY } from '../../domain/store-keys.ts';
-import { readGrounds } from '../services/ground.ts';
+} from '../../domain/services/state/secret-versions.ts';
+import { SEALING_KEY } from '../../domain/store/keys.ts';
+import { readGrounds } from '../services/zone-state.ts';
 
 export const secretNames = (context: ZonewrightContext): Promise<string[]> =>
   withAws(context, async (aws) => {

@@ -1,12 +1,12 @@
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { gateSecretNames } from '../../domain/services/gate-secrets.ts';
-import { secretsOf } from '../../domain/services/record.ts';
-import { nearestWord } from '../../domain/spelling.ts';
-import { signInSecret } from '../../domain/zone/sign-in.ts';
-import { readGrounds } from '../services/ground.ts';
+import { gateSecretNames } from '../../domain/services/state/gate-secrets.ts';
+import { secretsOf } from '../../domain/services/state/record.ts';
+import { nearestWord } from '../../domain/text/spelling.ts';
+import { signInSecret } from '../../domain/zone/spec/sign-in.ts';
+import { readGrounds } from '../services/zone-state.ts';
 import { secretNames } from './store.ts';
-import type { OnUnreadable } from '../../domain/stored.ts';
+import type { OnUnreadable } from '../../domain/store/formats.ts';
 
 /** Services of active zones, and routers, by the secrets that they were given: `web of zone03`. */
 export async function usersOfSecrets(

@@ -1,7 +1,7 @@
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { gateSecretNames } from '../../domain/services/gate-secrets.ts';
-import { withVersions } from '../../domain/services/secret-versions.ts';
-import type { ServicesSpec } from '../../domain/services/spec.ts';
+import { gateSecretNames } from '../../domain/services/state/gate-secrets.ts';
+import { withVersions } from '../../domain/services/state/secret-versions.ts';
+import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { knownSecrets } from './store.ts';
 
 /**

@@ -1,8 +1,13 @@
 import { stringify } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { CATALOG, catalogSchema, convertCatalog, type Converted } from '../../domain/services/pki-catalog.ts';
-import { parseYamlDocuments } from '../../domain/yaml.ts';
+import { parse } from '../../domain/input/parse.ts';
+import {
+  CATALOG,
+  catalogSchema,
+  convertCatalog,
+  type Converted,
+} from '../../domain/services/spec/pki-catalog.ts';
+import { parseYamlDocuments } from '../../domain/input/yaml.ts';
 import { readUserFile } from '../yaml-file.ts';
 
 /** @throws {InvalidInput} where the file has no catalogue, or a wrong one */

@@ -1,11 +1,11 @@
 import { noteDeprecated } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { imageName } from '../../domain/services/attributes.ts';
-import { servicesNotes, withoutIdleServices } from '../../domain/services/deprecated.ts';
-import type { ServiceSpec } from '../../domain/services/service.ts';
-import { servicesSchema, type ServicesSpec } from '../../domain/services/spec.ts';
-import { nearestWord } from '../../domain/spelling.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { imageName } from '../../domain/services/spec/attributes.ts';
+import { servicesNotes, withoutIdleServices } from '../../domain/services/spec/deprecated.ts';
+import type { ServiceSpec } from '../../domain/services/spec/service.ts';
+import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { nearestWord } from '../../domain/text/spelling.ts';
 import { readYamlFile } from '../yaml-file.ts';
 
 /**

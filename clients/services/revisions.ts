@@ -4,13 +4,13 @@ import {
   revisionsKey,
   revisionsSchema,
   type Revision,
-} from '../../domain/services/revisions.ts';
-import type { ServicesGround } from '../../domain/services/ground.ts';
+} from '../../domain/services/state/revisions.ts';
+import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readDocument } from '../../connections/zone-store.ts';
-import { mustKnow } from './ground.ts';
+import { mustKnow } from './zone-state.ts';
 
 /**
  * What a service was told to be, the oldest first; also of one that was removed.

@@ -1,7 +1,7 @@
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import type { AwsClients } from '../../connections/aws.ts';
-import { servicesKey, servicesText, type ServicesSpec } from '../../domain/services/spec.ts';
-import { FORMAT_METADATA } from '../../domain/stored.ts';
+import { servicesKey, servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 
 /** Puts services into the zone store, where the operation finds them that is told their hash. */
 export async function sendServices(

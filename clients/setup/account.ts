@@ -10,9 +10,9 @@ import {
   TRUSTED,
   type Lasting,
   type StackTemplate,
-} from '../../domain/account-stack.ts';
+} from '../../domain/iam/account-stack.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { SEALING_KEY } from '../../domain/store-keys.ts';
+import { SEALING_KEY } from '../../domain/store/keys.ts';
 import { callerOf } from '../account.ts';
 import { hostedZoneOf } from '../delegation.ts';
 import { proposeChanges, settledStack, type ChangeSet } from './change-set.ts';

@@ -8,12 +8,12 @@ import {
   type Retry,
   type Wait,
 } from '../../domain/explain.ts';
-import type { OperationState } from '../../domain/states.ts';
+import type { OperationState } from '../../domain/operations/states.ts';
 import { isFailing } from '../operations/retries.ts';
 import { drawTree, PLAIN } from '../terminal/progress-tree.ts';
-import { printable } from '../../domain/printable.ts';
+import { printable } from '../../domain/text/printable.ts';
 import { buttonsOf } from './buttons.ts';
-import { cut } from '../../domain/cut.ts';
+import { cut } from '../../domain/text/truncate.ts';
 import { escaped, escapedLine, inline, link, mrkdwn } from '../mrkdwn.ts';
 import { code, cutEscaped, date, person, section } from './text.ts';
 

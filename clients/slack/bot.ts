@@ -21,7 +21,7 @@ import { COMMANDS, type StartCommand } from './commands.ts';
 import { installHandlers } from './handlers.ts';
 import { Permissions } from './permissions.ts';
 import type { Delivery, SlackSettings } from './settings.ts';
-import { Wishes } from './wishes.ts';
+import { Wishes } from './start-requests.ts';
 
 export interface BotOptions {
   readonly session: Session;

@@ -1,7 +1,7 @@
 /** The buttons of an operation's message, and what a click says of itself. */
 import { z } from 'zod';
 import type { Explanation } from '../../domain/explain.ts';
-import { cut } from '../../domain/cut.ts';
+import { cut } from '../../domain/text/truncate.ts';
 import { payload } from './text.ts';
 
 /** What a button asks of an operation. */

@@ -13,7 +13,7 @@ import { CONTROL_ACTION, wishSchema } from './buttons.ts';
 import { carriedBy, REASON_VIEW, reasonModal, reasonOf } from './modal.ts';
 import { DROP_ACTION, refusalText, START_ACTION } from './replies.ts';
 import { section } from './text.ts';
-import { requestId, type Wishes } from './wishes.ts';
+import { requestId, type Wishes } from './start-requests.ts';
 
 /** Does each request once, however often it is delivered; whoever delivers it again waits for the first. */
 const KEPT_MS = 600_000;

@@ -1,10 +1,9 @@
 /** The form that asks why, before a control is sent. */
 import { z } from 'zod';
-import { labelOf, wishSchema } from './buttons.ts';
-import type { Wish } from './buttons.ts';
+import { cut } from '../../domain/text/truncate.ts';
 import { escaped, inline } from '../mrkdwn.ts';
+import { labelOf, wishSchema, type Wish } from './buttons.ts';
 import { payload, section, typed } from './text.ts';
-import { cut } from '../../domain/cut.ts';
 
 export const REASON_VIEW = 'reason';
 const BLOCK = 'reason';

@@ -1,5 +1,5 @@
 /** Slack's way of writing: mrkdwn, mentions, dates in the reader's own time zone. */
-import { cut } from '../../domain/cut.ts';
+import { cut } from '../../domain/text/truncate.ts';
 import type { Decision } from '../../domain/explain.ts';
 import { escaped, escapedLine, mrkdwn } from '../mrkdwn.ts';
 

@@ -1,7 +1,7 @@
 /** Measures, cuts and wraps text by terminal columns: CJK characters and emoji take two, combining marks none. */
 import { createRequire } from 'node:module';
 import type stringWidth from 'string-width';
-import { printable, printableLines } from '../../domain/printable.ts';
+import { printable, printableLines } from '../../domain/text/printable.ts';
 
 const ASCII = /^[ -~]*$/;
 

@@ -1,8 +1,7 @@
 /** What a command says of an operation once it no longer follows it. */
-import { EXIT } from '../../connections/errors.ts';
-import type { ExitCode } from '../../connections/errors.ts';
+import { EXIT, type ExitCode } from '../../connections/errors.ts';
+import { printableMessage } from '../../domain/text/printable.ts';
 import type { OperationFailure } from '../operations/outcome.ts';
-import { printableMessage } from '../../domain/printable.ts';
 import type { Output } from './output.ts';
 
 export interface FollowOptions {

@@ -1,7 +1,7 @@
 /** Asks a person before something is changed; never where nobody can answer. */
 import { createInterface } from 'node:readline/promises';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { printable } from '../../domain/printable.ts';
+import { printable } from '../../domain/text/printable.ts';
 import type { Output } from './output.ts';
 
 export interface Confirmation {

@@ -7,11 +7,11 @@ import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
 import type { Retention } from '../../domain/etcd/retention.ts';
 import type { BakeContent } from '../../domain/image/bake.ts';
 import type { Recipe } from '../../domain/recipe.ts';
-import type { ApplyPlan } from '../../domain/services/apply.ts';
-import type { Adjustment, ServiceChange } from '../../domain/services/change.ts';
-import { defaultSoakSeconds } from '../../domain/services/conduct.ts';
-import type { RollPlan } from '../../domain/services/roll.ts';
-import type { Blocked, NodeLoad } from '../../domain/zone/drain.ts';
+import type { ApplyPlan } from '../../domain/services/plan/apply.ts';
+import type { Adjustment, ServiceChange } from '../../domain/services/plan/change.ts';
+import { defaultSoakSeconds } from '../../domain/services/plan/rollout-settings.ts';
+import type { RollPlan } from '../../domain/services/plan/roll.ts';
+import type { Blocked, NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
 
 /** `etcd backup --every`: `retention` is the zone's rules. */
 export const deprecatedScheduleFields = (plan: object): { readonly retention?: Retention } =>

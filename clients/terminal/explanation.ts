@@ -1,10 +1,10 @@
 /** What an operation says of itself, as lines. */
 import { stringify } from 'yaml';
 import type { Explanation, StepView } from '../../domain/explain.ts';
-import { personName, reasonSuffix } from '../../domain/people.ts';
+import { personName, reasonSuffix } from '../../domain/text/people.ts';
 import type { Explained } from '../operations/explain.ts';
-import { moment } from '../../domain/moment.ts';
-import { printable, printableMessage } from '../../domain/printable.ts';
+import { moment } from '../../domain/text/time.ts';
+import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { table } from './output.ts';
 import { unpolledLine, waitLines } from './screen.ts';
 

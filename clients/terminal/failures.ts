@@ -1,11 +1,9 @@
 /** Turns what was thrown into what a person reads and what the shell gets. */
 import { inspect } from 'node:util';
-import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
-import type { FailureType } from '../../domain/errors.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
-import { ClientError, EXIT } from '../../connections/errors.ts';
-import type { ExitCode } from '../../connections/errors.ts';
-import { printableMessage } from '../../domain/printable.ts';
+import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
+import { InvalidInput, ZonewrightError, type FailureType } from '../../domain/errors.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { printableMessage } from '../../domain/text/printable.ts';
 import type { FailureReport } from './failure-report.ts';
 import type { Output } from './output.ts';
 

@@ -1,14 +1,12 @@
 /** Follows an operation until it ends, until `--wait` runs out, or until Ctrl-C detaches; it never aborts anything. */
-import type { Client, WorkflowHandle } from '@temporalio/client';
-import { WorkflowFailedError } from '@temporalio/client';
+import { WorkflowFailedError, type Client, type WorkflowHandle } from '@temporalio/client';
 import { uiLink } from '../../connections/contexts.ts';
 import type { Session } from '../../connections/session.ts';
 import { isSilence } from '../../connections/silence.ts';
+import { printable } from '../../domain/text/printable.ts';
 import { setLongTimeout } from '../long-timeout.ts';
-import { lastProgressOf, lookAgain } from '../operations/explain.ts';
-import type { Look } from '../operations/explain.ts';
+import { lastProgressOf, lookAgain, type Look } from '../operations/explain.ts';
 import { failureOf } from '../operations/outcome.ts';
-import { printable } from '../../domain/printable.ts';
 import type { FollowOptions, Outcome } from './conclude.ts';
 import type { Presenter, Screen } from './presenter.ts';
 import { openScreen } from './screen.ts';

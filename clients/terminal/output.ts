@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Command } from 'commander';
 import type { ExitCode } from '../../connections/errors.ts';
-import { printableJson, printableLines } from '../../domain/printable.ts';
+import { printableJson, printableLines } from '../../domain/text/printable.ts';
 import type { Document } from './documents.ts';
 import type { Presenter } from './presenter.ts';
 import { cellText, columnsOf, cutToColumns, padToColumns } from './columns.ts';

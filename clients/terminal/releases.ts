@@ -1,6 +1,6 @@
 /** The releases of a zone's machines, as `zone show` and `zone health` print them. */
-import { borderFix, refusedOperations } from '../../domain/zone/border-needs.ts';
-import type { MachineRelease } from '../../domain/zone/releases.ts';
+import { borderFix, refusedOperations } from '../../domain/zone/state/border-needs.ts';
+import type { MachineRelease } from '../../domain/zone/state/releases.ts';
 import { table } from './output.ts';
 
 /** Machines of the same role and software share a row. Below the table: what an old border prevents. */

@@ -1,17 +1,21 @@
 /** Where the progress of an operation is shown: redrawn in place on a terminal, a line per change elsewhere. */
 import { createColors } from 'picocolors';
-import { pausedBy } from '../../domain/explain.ts';
-import type { Explanation, Question, Retry, StepView } from '../../domain/explain.ts';
-import { isFailing } from '../operations/retries.ts';
-import { deadline, moment } from '../../domain/moment.ts';
+import {
+  pausedBy,
+  type Explanation,
+  type Question,
+  type Retry,
+  type StepView,
+} from '../../domain/explain.ts';
 import { zoneFileLines } from '../../domain/resources/dns-records.ts';
-import { reasonSuffix } from '../../domain/people.ts';
-import { printableMessage } from '../../domain/printable.ts';
-import { drawTree, MARKS, PLAIN } from './progress-tree.ts';
-import type { Colors } from './progress-tree.ts';
+import { reasonSuffix } from '../../domain/text/people.ts';
+import { printableMessage } from '../../domain/text/printable.ts';
+import { deadline, moment } from '../../domain/text/time.ts';
+import { isFailing } from '../operations/retries.ts';
+import { wrapToColumns } from './columns.ts';
 import { duration } from './output.ts';
 import type { Screen, Shown } from './presenter.ts';
-import { wrapToColumns } from './columns.ts';
+import { drawTree, MARKS, PLAIN, type Colors } from './progress-tree.ts';
 
 const ESC = String.fromCharCode(27);
 

@@ -1,13 +1,13 @@
 /** A zone as people read it: how it is, where it is reached, and last what is wrong or asked. */
 import { duration } from '../../domain/durations.ts';
 import { rulesText } from '../../domain/etcd/retention.ts';
-import { moment } from '../../domain/moment.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import { moment } from '../../domain/text/time.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { MachineView } from '../zones/machines.ts';
 import { watchedLines } from '../zones/watch.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
 import type { Unseen } from '../overview/unseen.ts';
-import { printable, printableMessage } from '../../domain/printable.ts';
+import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { certificateLines } from './certificates.ts';
 import { table } from './output.ts';
 import { releaseLines } from './releases.ts';

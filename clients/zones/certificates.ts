@@ -18,11 +18,11 @@ import {
   type ZoneCertificates,
 } from '../../domain/pki/expiry.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
-import { parseStored, readStored } from '../../domain/stored.ts';
-import { certificatesStep } from '../../domain/zone/machine-steps.ts';
-import { machineNames, type ManifestEntry, type ZoneManifest } from '../../domain/zone/manifest.ts';
+import { parseStored, readStored } from '../../domain/store/formats.ts';
+import { certificatesStep } from '../../domain/zone/steps/machine-steps.ts';
+import { machineNames, type ManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 
 /** A certificate, or a sentence that says why one could not be read. */
 type Finding = Validity | string;

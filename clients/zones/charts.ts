@@ -4,11 +4,11 @@ import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
-import { exactJson } from '../../domain/exact-json.ts';
+import { exactJson } from '../../domain/input/exact-json.ts';
 import { sha256Hex } from '../../domain/hash.ts';
-import { BUILT_IN_APIS, definedApis } from '../../domain/zone/kubernetes-apis.ts';
-import { MAX_RENDERED_BYTES, type ResourceSource } from '../../domain/zone/initial-resources.ts';
-import type { Hook, Installation } from '../../domain/zone/resource-stages.ts';
+import { BUILT_IN_APIS, definedApis } from '../../domain/zone/kubernetes/apis.ts';
+import { MAX_RENDERED_BYTES, type ResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
+import type { Hook, Installation } from '../../domain/zone/kubernetes/resource-stages.ts';
 import { parseManifests } from './manifest-text.ts';
 import { objectsIn, type FoundObject, type FoundValue } from './manifest-files.ts';
 

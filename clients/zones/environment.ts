@@ -14,8 +14,8 @@ import {
   type EnvironmentRecord,
 } from '../../domain/environment.ts';
 import { allPages } from '../../domain/pages.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { stillLed, type StillLed } from '../../domain/zone/still-led.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { stillLed, type StillLed } from '../../domain/zone/dns/live-records.ts';
 
 /** `undefined` where nothing was ever promoted. */
 export const readEnvironment = (

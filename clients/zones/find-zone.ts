@@ -1,4 +1,4 @@
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext, type ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';

@@ -4,32 +4,32 @@ import { hash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import type { AwsClients } from '../../connections/aws.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import { exactJson } from '../../domain/exact-json.ts';
+import { exactJson } from '../../domain/input/exact-json.ts';
 import { together } from '../../domain/together.ts';
-import { borderActivities } from '../../domain/zone/border-activities.ts';
+import { borderActivities } from '../../domain/zone/state/border-activities.ts';
 import {
   MAX_RENDERED_BYTES,
   renderedKey,
   withRole,
   type RenderedResources,
   type ResourceSource,
-} from '../../domain/zone/initial-resources.ts';
+} from '../../domain/zone/kubernetes/initial-resources.ts';
 import {
   hasValuesWithheld,
   isSecret,
   MAX_SEALED_BYTES,
   placeholderFor,
   withValuesWithheld,
-} from '../../domain/zone/resource-secrets.ts';
+} from '../../domain/zone/kubernetes/resource-secrets.ts';
 import {
   IMPLIED,
   planStages,
   providedBy,
   type RenderedDocument,
   type StagedDocument,
-} from '../../domain/zone/resource-stages.ts';
-import type { ZoneSpec } from '../../domain/zone/spec.ts';
-import { FORMAT_METADATA } from '../../domain/stored.ts';
+} from '../../domain/zone/kubernetes/resource-stages.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import { renderChart, type Helm } from './charts.ts';
 import { readManifests } from './manifest-files.ts';
 

@@ -1,17 +1,16 @@
 /** Machines of a zone as its manifest lists them and as EC2 sees them. */
 import type { Instance } from '@aws-sdk/client-ec2';
-import type { NodeState } from '../../domain/cluster.ts';
-import { machineNamed } from '../../domain/zone/machine-names.ts';
-import { instanceStep } from '../../domain/zone/machine-steps.ts';
-import { machineNames, refsOf } from '../../domain/zone/manifest.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { nodeName } from '../../domain/pki/facts.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { instancesWith } from '../instances.ts';
 import { batchesOf, FILTER_VALUES } from '../../domain/batches.ts';
+import type { NodeState } from '../../domain/cluster.ts';
 import { isHost, OUTSIDE } from '../../domain/hosts.ts';
+import { nodeName } from '../../domain/pki/facts.ts';
 import { mustRef } from '../../domain/plan.ts';
+import { machineNamed } from '../../domain/zone/layout/machine-names.ts';
+import { machineNames, refsOf, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
+import { instancesWith } from '../instances.ts';
 
 export interface ZoneMachine {
   /** `worker-2` */

@@ -2,13 +2,13 @@
 import { glob, readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join, relative, resolve } from 'node:path';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
+import { parse } from '../../domain/input/parse.ts';
 import { together } from '../../domain/together.ts';
 import {
   MAX_RENDERED_BYTES,
   objectSchema,
   type KubernetesObject,
-} from '../../domain/zone/initial-resources.ts';
+} from '../../domain/zone/kubernetes/initial-resources.ts';
 import { decodeManifest, isRecord, parseManifests } from './manifest-text.ts';
 
 export interface FoundObject {

@@ -4,7 +4,7 @@
  */
 import { Composer, isAlias, isMap, isScalar, isSeq, Lexer, Parser, type CST, type Scalar } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
-import { integerOf, parseExactJson } from '../../domain/exact-json.ts';
+import { integerOf, parseExactJson } from '../../domain/input/exact-json.ts';
 
 export interface ManifestDocument {
   readonly value: unknown;

@@ -1,9 +1,8 @@
 /** Reads the manifests of an environment's zones from the zone store. */
-import { manifestKey, zoneManifestSchema } from '../../domain/zone/manifest.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { listFolders, readDocument } from '../../connections/zone-store.ts';
-import { skipUnreadable, type OnUnreadable } from '../../domain/stored.ts';
+import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
+import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 
 /** Manifest of the zone `zone03`; undefined where there never was one. */
 export const readManifest = (

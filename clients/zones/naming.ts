@@ -8,7 +8,7 @@ import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { DnsLookup, type DnsSettings } from '../../connections/dns-lookup.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { delegatedTo, nearestServed, parentOf, plainName } from '../../domain/dns.ts';
+import { delegatedTo, nearestServed, parentOf, plainName } from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../domain/errors.ts';
 import { allPages } from '../../domain/pages.ts';
 import {
@@ -18,8 +18,8 @@ import {
   parentIssues,
   type DelegationSet,
   type Naming,
-} from '../../domain/zone/naming.ts';
-import { zoneName } from '../../domain/zone/spec.ts';
+} from '../../domain/zone/dns/delegation.ts';
+import { zoneName } from '../../domain/zone/spec/spec.ts';
 import { callerOf } from '../account.ts';
 
 type Aws = Pick<AwsClients, 'route53'>;

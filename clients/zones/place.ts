@@ -1,11 +1,11 @@
 /** Whether AWS has what the machines of a zone shall be, where they shall be. */
 import { InvalidInput } from '../../domain/errors.ts';
-import { addressesOf, machinesIn } from '../../domain/zone/layout.ts';
-import type { ZoneSpec } from '../../domain/zone/spec.ts';
+import { addressesOf, machinesIn } from '../../domain/zone/layout/layout.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { availabilityZones, placeMachines } from '../offers.ts';
 import { overlaps, parseCidr } from '../../domain/network/cidr.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 
 /** @throws {InvalidInput} naming zones and types that this account cannot have there */
 export async function mustBePlaced(

@@ -3,9 +3,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { InvalidInput } from '../../domain/errors.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
-import { hasUrlCredentials } from '../../domain/url-credentials.ts';
-import type { ResourceSource } from '../../domain/zone/initial-resources.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { hasUrlCredentials } from '../../domain/text/url-credentials.ts';
+import type { ResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { withBasicAuth } from '../basic-auth.ts';
 import { isChartUrl } from '../credentials-in-files.ts';
 

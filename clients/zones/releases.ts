@@ -1,17 +1,17 @@
-/** Reads which release each machine of a zone runs. Activities use activities/cloud/releases.ts. */
+/** Reads which release each machine of a zone runs. Activities use activities/cloud/store/releases.ts. */
 import { loadEc2, withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readText } from '../../connections/zone-store.ts';
 import { everything } from '../../domain/pages.ts';
-import { mustBeServed, type OperationOn } from '../../domain/zone/border-needs.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
+import { mustBeServed, type OperationOn } from '../../domain/zone/state/border-needs.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import {
   findReleases,
   mustNotBeOutdated,
   type MachineRelease,
   type ReleaseSources,
   type Tags,
-} from '../../domain/zone/releases.ts';
+} from '../../domain/zone/state/releases.ts';
 
 /** @param role only the machines of this role */
 export function machineReleases(

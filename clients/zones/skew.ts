@@ -2,9 +2,9 @@
 import type { AwsClients } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import type { JoinPlan } from '../../domain/zone/join.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { skewOf } from '../../domain/zone/skew.ts';
+import type { JoinPlan } from '../../domain/zone/operations/join.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { skewOf } from '../../domain/zone/state/version-skew.ts';
 import { kubernetesIn } from '../images/source-image.ts';
 
 /**

@@ -1,7 +1,7 @@
 /** The watch of a zone: begun, looked at and ended by people. */
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { duration } from '../../domain/durations.ts';
-import { moment } from '../../domain/moment.ts';
+import { moment } from '../../domain/text/time.ts';
 import {
   WATCH_TYPE,
   watchId,
@@ -11,8 +11,8 @@ import {
   type KeptWatch,
   type Watched,
   type WatchRules,
-} from '../../domain/zone/watch.ts';
-import { stateText } from '../../domain/zone/witnesses.ts';
+} from '../../domain/zone/operations/watch.ts';
+import { stateText } from '../../domain/zone/state/witnesses.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { deleteObject, writeText } from '../../connections/zone-store.ts';
 

@@ -9,7 +9,7 @@ import { summaryOfRecord, type OperationRecord } from '../../clients/operations/
 import { drawTimeline } from '../../clients/pictures/timeline.ts';
 import { drawZone } from '../../clients/pictures/zone.ts';
 import { machinesOf, unseenMachines, type MachineView } from '../../clients/zones/machines.ts';
-import { reachOf } from '../../domain/zone/reach.ts';
+import { reachOf } from '../../domain/zone/layout/endpoints.ts';
 import { activeZone } from '../../test/domain/zone-fixtures.ts';
 import { recordedHistories } from '../../test/replay/histories.ts';
 

@@ -1,4 +1,4 @@
-import { overfullText } from './overfull.ts';
+import { overfullText } from './quota.ts';
 import { LEASE_SECONDS, type DiscoveryState, type RouterReport } from './values.ts';
 
 /** Longest that a reload takes, milliseconds. */

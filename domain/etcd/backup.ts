@@ -10,7 +10,7 @@
  * The worker of a zone puts snapshots there and nothing else. Fields are added, never repurposed.
  */
 import { z } from 'zod';
-import { isDocument, storedFormat, type RawDocument } from '../stored.ts';
+import { isDocument, storedFormat, type RawDocument } from '../store/formats.ts';
 
 export const backupsPrefix = (zone: string, storePrefix = ''): string =>
   `${storePrefix}zones/${zone}/backups/`;

@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { readStored, skipUnreadable } from '../stored.ts';
+import { readStored, skipUnreadable } from '../store/formats.ts';
 import {
   backupClaimSchema,
   backupFolder,

@@ -6,7 +6,7 @@
  */
 import { z } from 'zod';
 import { ZonewrightError } from '../errors.ts';
-import { readStored } from '../stored.ts';
+import { readStored } from '../store/formats.ts';
 import { backupsPrefix } from './backup.ts';
 import type { BackupStore } from './catalogue.ts';
 import { retentionSchema, type Retention } from './retention.ts';

@@ -1,10 +1,10 @@
 import { AGENTS } from '../agents.ts';
 import { LOG_AGENTS } from '../machines/kept-logs.ts';
 import { MONITORS } from '../machines/monitoring.ts';
-import { partitionOf } from '../partitions.ts';
+import { partitionOf } from '../aws/partitions.ts';
 import { mustFit, output, type Output, type PlannedStep, type StepName } from '../plan.ts';
 import type { Extra } from '../recipe.ts';
-import { storeKeys } from '../store-keys.ts';
+import { storeKeys } from '../store/keys.ts';
 import type { Volume } from '../volume.ts';
 import type { BakeContent } from './bake.ts';
 

@@ -1,8 +1,8 @@
 /** Workflow input fields that 0.1.0 had. Programs and schedules still send them; `docs/upgrading.md` lists them. */
 import { retentionSchema } from '../etcd/retention.ts';
-import { parse } from '../parse.ts';
-import { withoutIdleServices } from '../services/deprecated.ts';
-import { servicesSchema, servicesText } from '../services/spec.ts';
+import { parse } from '../input/parse.ts';
+import { withoutIdleServices } from '../services/spec/deprecated.ts';
+import { servicesSchema, servicesText } from '../services/spec/spec.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 

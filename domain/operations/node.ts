@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { MINUTE } from '../durations.ts';
-import { JOINING_ROLES } from '../zone/join.ts';
-import { wantedLabels } from '../zone/label.ts';
+import { JOINING_ROLES } from '../zone/operations/join.ts';
+import { wantedLabels } from '../zone/operations/label.ts';
 import { onZone, type OperationRow } from './row.ts';
 import { hostSchema } from '../hosts.ts';
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { About } from '../keeper/scope.ts';
+import type { About } from '../lock/scope.ts';
 
 /** What every operation's input begins with. A field may be added, never repurposed. */
 export const operationInput = z.strictObject({

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { serviceName } from '../services/attributes.ts';
-import { rollOptionsSchema } from '../services/roll.ts';
-import { serviceSchema } from '../services/service.ts';
+import { serviceName } from '../services/spec/attributes.ts';
+import { rollOptionsSchema } from '../services/plan/roll.ts';
+import { serviceSchema } from '../services/spec/service.ts';
 import { onZone, type OperationRow } from './row.ts';
 
 /** A question about a failed roll, unlike one about a zone, cannot wait for a day: two generations run. */

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { DAY, MINUTE } from '../durations.ts';
-import { zoneFactsSchema } from '../zone/facts.ts';
-import { existingZoneSpecSchema, zoneSpecSchema } from '../zone/spec.ts';
+import { zoneFactsSchema } from '../zone/layout/facts.ts';
+import { existingZoneSpecSchema, zoneSpecSchema } from '../zone/spec/spec.ts';
 import { drainDeadlineMs } from './node.ts';
 import { limitMs, onZone, operationInput, type OperationRow } from './row.ts';
 

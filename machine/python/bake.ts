@@ -1,4 +1,4 @@
-import { CLEANED } from '../../domain/image/cleaned.ts';
+import { CLEANED } from '../../domain/image/cleanup-paths.ts';
 import { INSTALL_PY } from './install.ts';
 
 /** What the builder of a bake runs; needs `SESSION_PY` before it. */

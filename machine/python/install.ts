@@ -1,4 +1,4 @@
-import { INSTALL_FOLDER } from '../../domain/image/cleaned.ts';
+import { INSTALL_FOLDER } from '../../domain/image/cleanup-paths.ts';
 
 /** Installs a recipe, on a builder or on a host; needs `SESSION_PY` before it. */
 export const INSTALL_PY = String.raw`

@@ -4,7 +4,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { createAuthority } from '../../activities/pki/authority.ts';
-import { askInstance } from '../../activities/services/ask-instance.ts';
+import { askInstance } from '../../activities/service/probe-instance.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { serverPair } from '../agents/acme-fixture.ts';
 import { DOMAIN, machineConfig, makeRoot } from '../agents/machine-fixture.ts';

@@ -18,10 +18,10 @@ import {
   isNotFound,
   isRefusal,
   isThrottled,
-} from '../../activities/cloud/cloud-errors.ts';
-import { connect, type Clients } from '../../activities/cloud/clients.ts';
-import { AwsError } from '../../sandbox/aws/call.ts';
-import { renderRefusal } from '../../sandbox/aws/refusal.ts';
+} from '../../activities/cloud/aws/errors.ts';
+import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import { AwsError } from '../../sandbox/aws/proxy/call.ts';
+import { renderRefusal } from '../../sandbox/aws/proxy/refusal.ts';
 
 interface Answer {
   readonly service: keyof Clients;

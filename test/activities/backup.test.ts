@@ -9,12 +9,12 @@ import {
   ListMultipartUploadsCommand,
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
-import { backupActs } from '../../activities/acts/backup.ts';
-import { backupsActs } from '../../activities/acts/backups.ts';
-import { storeOf } from '../../activities/cloud/backup-store.ts';
-import { connectEtcd } from '../../activities/cloud/etcd.ts';
-import { putObject } from '../../activities/cloud/objects.ts';
-import { etcdBackupEffect, snapshotCopyEffect } from '../../activities/effects/etcd-backup.ts';
+import { backupActs } from '../../activities/etcd/backup-mutations.ts';
+import { backupsActs } from '../../activities/etcd/retention-mutations.ts';
+import { storeOf } from '../../activities/cloud/store/backups.ts';
+import { connectEtcd } from '../../activities/cloud/etcd/client.ts';
+import { putObject } from '../../activities/cloud/store/objects.ts';
+import { etcdBackupEffect, snapshotCopyEffect } from '../../activities/etcd/backup-handlers.ts';
 import { withRestored, withScratchFolder } from '../../activities/etcd/scratch.ts';
 import { readSnapshot } from '../../activities/etcd/snapshot.ts';
 import { hashAt, keysAt, readingMs } from '../../activities/etcd/state.ts';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MockActivityEnvironment } from '@temporalio/testing';
-import { ageMs } from '../../activities/frame/clock.ts';
-import { createOnce, removeAll } from '../../activities/frame/effect.ts';
+import { ageMs } from '../../activities/runtime/clock.ts';
+import { createOnce, removeAll } from '../../activities/runtime/handler-activities.ts';
 import { someOwner } from './run-effect.ts';
 
 const settings = { consistencyWindowMs: 60_000, pollMs: 1 };

@@ -1,10 +1,10 @@
 /** What a cluster has made in the account is found, and taken away by those who have made it. Here the test is these. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { clusterMadeActs } from '../../activities/acts/cluster-made.ts';
-import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
-import { clusterMadeLooks } from '../../activities/looks/cluster-made.ts';
-import { RECREATABLE_ANNOTATION } from '../../domain/zone/cluster-made.ts';
+import { clusterMadeActs } from '../../activities/zone/cluster-resource-mutations.ts';
+import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { clusterMadeLooks } from '../../activities/zone/cluster-resource-queries.ts';
+import { RECREATABLE_ANNOTATION } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { inActivity, untilSettled } from './run-effect.ts';
 

@@ -1,5 +1,5 @@
 import { KubeConfig, KubernetesObjectApi } from '@kubernetes/client-node';
-import type { KubernetesAccess } from '../../activities/cloud/kubernetes.ts';
+import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
 
 const named = (name: string) => ({ name });
 const EVICTIONS = { apiGroups: [''], resources: ['pods/eviction'] };

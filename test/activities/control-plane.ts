@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from '../../clients/access/free-port.ts';
-import type { KubernetesAccess } from '../../activities/cloud/kubernetes.ts';
+import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
 import type { ZoneAccess } from '../../activities/zone-access.ts';
 import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';

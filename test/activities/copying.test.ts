@@ -3,7 +3,7 @@ import { GetObjectCommand, ListMultipartUploadsCommand, PutObjectCommand } from 
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { snapshotCopyEffect } from '../../activities/effects/etcd-backup.ts';
+import { snapshotCopyEffect } from '../../activities/etcd/backup-handlers.ts';
 import { BUMP_METADATA } from '../../domain/machine-config.ts';
 import { QUICK } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';

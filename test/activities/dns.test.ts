@@ -6,12 +6,12 @@ import { createSocket } from 'node:dgram';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { dnsLooks } from '../../activities/looks/dns.ts';
+import { dnsLooks } from '../../activities/dns/dns-queries.ts';
 import { nameZone } from '../../clients/zones/naming.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { decodeMessage, encodeQuery } from '../../connections/dns-message.ts';
-import { valuesOfType } from '../../domain/dns.ts';
-import { namingLines } from '../../domain/zone/naming.ts';
+import { valuesOfType } from '../../domain/network/dns.ts';
+import { namingLines } from '../../domain/zone/dns/delegation.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { inActivity, untilSettled } from './run-effect.ts';
 

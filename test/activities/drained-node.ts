@@ -1,5 +1,5 @@
 import type { V1Pod, V1PodDisruptionBudget } from '@kubernetes/client-node';
-import type { Cluster } from '../../activities/cloud/pods.ts';
+import type { Cluster } from '../../activities/cloud/kubernetes/pods.ts';
 import type { BudgetWish, DrainCase, PodWish } from './drain-cases.ts';
 
 /** A node of its own for a case, with everything on it, in a namespace of its own. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { eager } from '../../activities/frame/eager.ts';
-import { asActivity } from '../../activities/frame/failures.ts';
+import { eager } from '../../activities/runtime/polling.ts';
+import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { inActivity } from './run-effect.ts';
 

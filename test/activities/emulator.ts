@@ -1,7 +1,7 @@
 import { CreateBucketCommand, PutBucketVersioningCommand } from '@aws-sdk/client-s3';
-import { connect, type Clients } from '../../activities/cloud/clients.ts';
+import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
 import type { ContextFile } from '../../domain/context.ts';
-import type { Profile } from '../../sandbox/aws/profiles.ts';
+import type { Profile } from '../../sandbox/aws/proxy/profiles.ts';
 import { ADMIN, REGION, startFront, type TestFront } from '../sandbox/aws-front.ts';
 
 export interface Cloud {

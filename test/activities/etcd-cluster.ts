@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from '../../clients/access/free-port.ts';
-import type { EtcdAccess } from '../../activities/cloud/etcd.ts';
+import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { writeCertificates } from './control-plane.ts';
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Etcd3 } from 'etcd3';
 import { freePort } from '../../clients/access/free-port.ts';
-import { connectEtcd, type EtcdAccess } from '../../activities/cloud/etcd.ts';
+import { connectEtcd, type EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import type { ScratchSettings } from '../../activities/etcd/scratch.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { writeCertificates } from './control-plane.ts';

@@ -1,13 +1,13 @@
 /** Members of a real etcd join as learners, are promoted and leave; each step is one life of the same cluster. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { etcdMemberActs } from '../../activities/acts/etcd.ts';
-import { examineMembers, withEtcd } from '../../activities/cloud/etcd-members.ts';
-import { connectEtcd, dialMembers, etcdOf } from '../../activities/cloud/etcd.ts';
+import { etcdMemberActs } from '../../activities/etcd/member-mutations.ts';
+import { examineMembers, withEtcd } from '../../activities/cloud/etcd/members.ts';
+import { connectEtcd, dialMembers, etcdOf } from '../../activities/cloud/etcd/client.ts';
 import { permitsOf } from '../../activities/cloud/fences.ts';
-import { etcdMemberEffect, etcdVoterEffect } from '../../activities/effects/etcd-member.ts';
-import { acting } from '../../activities/frame/act.ts';
-import { etcdMemberLooks } from '../../activities/looks/etcd-members.ts';
+import { etcdMemberEffect, etcdVoterEffect } from '../../activities/etcd/member-handlers.ts';
+import { acting } from '../../activities/runtime/wrappers.ts';
+import { etcdMemberLooks } from '../../activities/etcd/member-queries.ts';
 import type { MemberOf } from '../../domain/resources/etcd-member.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { openEtcdCluster, type EtcdCluster, type Place } from './etcd-cluster.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 import { Context } from '@temporalio/activity';
 import type { Client } from '@temporalio/client';
-import type { Clients } from '../../activities/cloud/clients.ts';
+import type { Clients } from '../../activities/cloud/aws/clients.ts';
 import { fenceReader, permitsOf } from '../../activities/cloud/fences.ts';
 import {
   createActivities,
@@ -13,7 +13,7 @@ import {
 } from '../../activities/index.ts';
 import type { ActivitySettings } from '../../activities/settings.ts';
 import { createZoneActivities, createZoneLooks } from '../../activities/zone.ts';
-import type { Lease } from '../../domain/keeper/fence.ts';
+import type { Lease } from '../../domain/lock/fence.ts';
 
 export type Activity = (input: object) => Promise<unknown>;
 

@@ -4,8 +4,8 @@ import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { isAlreadyThere, isNotFound, isRefusal } from '../../activities/cloud/cloud-errors.ts';
-import { asActivity } from '../../activities/frame/failures.ts';
+import { isAlreadyThere, isNotFound, isRefusal } from '../../activities/cloud/aws/errors.ts';
+import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { inActivity } from './run-effect.ts';
 

@@ -2,11 +2,11 @@ import { CreateNetworkInterfaceCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect, type Clients } from '../../activities/cloud/clients.ts';
-import type { Effect, EffectInput } from '../../activities/frame/effect-types.ts';
+import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import type { Effect, EffectInput } from '../../activities/runtime/handler-types.ts';
 import { createAwsEffects } from '../../activities/index.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import type { FaultEffect } from '../../sandbox/aws/faults.ts';
+import type { FaultEffect } from '../../sandbox/aws/proxy/faults.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import {

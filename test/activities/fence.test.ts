@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { fenceReader, permitsOf } from '../../activities/cloud/fences.ts';
-import { readHolding, writeHolding } from '../../activities/cloud/holdings.ts';
-import { readObject, versionsBelow } from '../../activities/cloud/objects.ts';
-import { storeDocumentEffect } from '../../activities/effects/store-document.ts';
-import type { Fence } from '../../domain/keeper/fence.ts';
+import { readHolding, writeHolding } from '../../activities/cloud/store/locks.ts';
+import { readObject, versionsBelow } from '../../activities/cloud/store/objects.ts';
+import { storeDocumentEffect } from '../../activities/store/document-handler.ts';
+import type { Fence } from '../../domain/lock/fence.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, SETTINGS, someOwner } from './run-effect.ts';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { CreateHostedZoneCommand, CreateReusableDelegationSetCommand } from '@aws-sdk/client-route-53';
-import { recordSetsOf } from '../../activities/cloud/record-sets.ts';
-import { environmentNamesEffect, healthCheckEffect } from '../../activities/effects/dns-records.ts';
+import { recordSetsOf } from '../../activities/cloud/aws/record-sets.ts';
+import { environmentNamesEffect, healthCheckEffect } from '../../activities/dns/record-handlers.ts';
 import type { RecordSet } from '../../sandbox/aws/route53/store.ts';
 import { answeredOf } from '../../sandbox/dns/weights.ts';
 import { startCloud, type Cloud } from './emulator.ts';

@@ -5,9 +5,9 @@ import { GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { createAwsEffects } from '../../activities/index.ts';
-import type { Effect, EffectInput } from '../../activities/frame/effect-types.ts';
+import type { Effect, EffectInput } from '../../activities/runtime/handler-types.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import { faster, PROFILES, type Profile } from '../../sandbox/aws/profiles.ts';
+import { faster, PROFILES, type Profile } from '../../sandbox/aws/proxy/profiles.ts';
 import { clientSettings, refusal, until, instanceCredentials } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, persist, someOwner, untilSettled, type Runner } from './run-effect.ts';

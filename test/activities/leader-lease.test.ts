@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { leaderOf } from '../../activities/looks/kubernetes.ts';
+import { leaderOf } from '../../activities/node/control-plane-queries.ts';
 
 const lease = (holderIdentity: string, offMs: number) => ({
   spec: { holderIdentity, renewTime: new Date(Date.now() + offMs) },

@@ -2,13 +2,13 @@
 import { DeleteListenerCommand, DeleteLoadBalancerCommand } from '@aws-sdk/client-elastic-load-balancing-v2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { tagActs } from '../../activities/acts/amend.ts';
-import { BalancedPorts, targetsOf } from '../../activities/cloud/balanced-ports.ts';
+import { tagActs } from '../../activities/zone/update-mutations.ts';
+import { BalancedPorts, targetsOf } from '../../activities/cloud/aws/load-balancer-ports.ts';
 import { createAwsEffects } from '../../activities/index.ts';
-import { findLeftovers } from '../../activities/looks/sweep.ts';
+import { findLeftovers } from '../../activities/zone/sweep-queries.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { borderRanges } from '../../domain/zone/addresses.ts';
-import type { InventoryItem } from '../../sandbox/aws/inventory.ts';
+import { borderRanges } from '../../domain/zone/layout/addresses.ts';
+import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { deleteUntilGone, effectRunner, inActivity, someOwner, untilSettled } from './run-effect.ts';
 

@@ -18,20 +18,20 @@ import {
 } from '@aws-sdk/client-ec2';
 import { CreateRoleCommand, GetRolePolicyCommand } from '@aws-sdk/client-iam';
 import { GetObjectCommand } from '@aws-sdk/client-s3';
-import { keepConsole } from '../../activities/acts/bake.ts';
-import { tagList } from '../../activities/cloud/tags.ts';
+import { keepConsole } from '../../activities/image/bake-mutations.ts';
+import { tagList } from '../../activities/cloud/aws/tags.ts';
 import {
   elasticIpAssociationEffect,
   elasticIpEffect,
   networkInterfaceEffect,
-} from '../../activities/effects/elastic-ip.ts';
-import { imageEffect, imageVerificationEffect } from '../../activities/effects/image.ts';
-import { dataVolumeEffect, instanceEffect } from '../../activities/effects/instance.ts';
-import { IAM_PATH, instanceProfileEffect, roleEffect } from '../../activities/effects/role.ts';
-import { internetGatewayEffect } from '../../activities/effects/vpc.ts';
-import { stepToken } from '../../activities/frame/effect-context.ts';
-import { imageLooks } from '../../activities/looks/images.ts';
-import { instanceLooks } from '../../activities/looks/machines.ts';
+} from '../../activities/network/address-handlers.ts';
+import { imageEffect, imageVerificationEffect } from '../../activities/image/image-handlers.ts';
+import { dataVolumeEffect, instanceEffect } from '../../activities/machine/instance-handlers.ts';
+import { IAM_PATH, instanceProfileEffect, roleEffect } from '../../activities/iam/role-handlers.ts';
+import { internetGatewayEffect } from '../../activities/network/vpc-handlers.ts';
+import { stepToken } from '../../activities/runtime/handler-context.ts';
+import { imageLooks } from '../../activities/image/image-queries.ts';
+import { instanceLooks } from '../../activities/machine/machine-queries.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { until } from '../sandbox/aws-front.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { manifestActs } from '../../activities/acts/manifests.ts';
-import { mustReadManifest } from '../../activities/cloud/manifests.ts';
-import { putObject } from '../../activities/cloud/objects.ts';
-import { manifestKey } from '../../domain/zone/manifest.ts';
+import { manifestActs } from '../../activities/zone/manifest-mutations.ts';
+import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
+import { putObject } from '../../activities/cloud/store/objects.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { activeZone, withWorkers } from '../decisions/zones.ts';
 import { startCloud } from './emulator.ts';
 import { inActivity, SETTINGS } from './run-effect.ts';

@@ -7,9 +7,9 @@ import {
   ListTagsForResourceCommand,
   type ResourceRecordSet,
 } from '@aws-sdk/client-route-53';
-import { dnsRecordsEffect } from '../../activities/effects/dns-records.ts';
-import { delegationSetEffect, hostedZoneEffect } from '../../activities/effects/hosted-zone.ts';
-import { stepToken } from '../../activities/frame/effect-context.ts';
+import { dnsRecordsEffect } from '../../activities/dns/record-handlers.ts';
+import { delegationSetEffect, hostedZoneEffect } from '../../activities/dns/hosted-zone-handlers.ts';
+import { stepToken } from '../../activities/runtime/handler-context.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, someOwner, untilSettled } from './run-effect.ts';

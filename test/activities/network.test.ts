@@ -14,19 +14,26 @@ import {
   DescribeVpcsCommand,
 } from '@aws-sdk/client-ec2';
 import { MockActivityEnvironment } from '@temporalio/testing';
-import { tagAtCreation } from '../../activities/cloud/tags.ts';
-import { elasticIpEffect } from '../../activities/effects/elastic-ip.ts';
-import { networkAclEffect } from '../../activities/effects/network-acl.ts';
-import { natGatewayEffect, routeEffect, routeTableEffect } from '../../activities/effects/route-table.ts';
-import { securityGroupEffect, securityGroupRulesEffect } from '../../activities/effects/security-group.ts';
+import { tagAtCreation } from '../../activities/cloud/aws/tags.ts';
+import { elasticIpEffect } from '../../activities/network/address-handlers.ts';
+import { networkAclEffect } from '../../activities/network/network-acl-handler.ts';
+import {
+  natGatewayEffect,
+  routeEffect,
+  routeTableEffect,
+} from '../../activities/network/routing-handlers.ts';
+import {
+  securityGroupEffect,
+  securityGroupRulesEffect,
+} from '../../activities/network/security-group-handlers.ts';
 import {
   internetGatewayEffect,
   s3EndpointEffect,
   subnetEffect,
   vpcEffect,
-} from '../../activities/effects/vpc.ts';
-import { stepToken } from '../../activities/frame/effect-context.ts';
-import { effectActivities } from '../../activities/frame/effect.ts';
+} from '../../activities/network/vpc-handlers.ts';
+import { stepToken } from '../../activities/runtime/handler-context.ts';
+import { effectActivities } from '../../activities/runtime/handler-activities.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { REGION } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';

@@ -1,22 +1,22 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import type { V1Node } from '@kubernetes/client-node';
-import { moveOn, nodeActs, type Drain, type Drained } from '../../activities/acts/nodes.ts';
-import { withDiscovery } from '../../activities/cloud/discovery.ts';
-import { refusalText, retryAfterMs } from '../../activities/cloud/kubernetes-errors.ts';
-import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
-import { podsByNode, UNROUTED } from '../../activities/cloud/pods.ts';
+import { moveOn, nodeActs, type Drain, type Drained } from '../../activities/node/drain-mutations.ts';
+import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
+import { refusalText, retryAfterMs } from '../../activities/cloud/kubernetes/errors.ts';
+import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { podsByNode, UNROUTED } from '../../activities/cloud/kubernetes/pods.ts';
 import {
   nodeCordonEffect,
   nodeEffect,
   nodeLabelsEffect,
   nodeOutOfServiceEffect,
   nodeWithdrawalEffect,
-} from '../../activities/effects/node.ts';
-import { nodeLooks } from '../../activities/looks/nodes.ts';
+} from '../../activities/node/node-handlers.ts';
+import { nodeLooks } from '../../activities/node/node-queries.ts';
 import { NUMBER_LABEL, SERVICE_LABEL, WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
 import { OUT_OF_SERVICE } from '../../domain/resources/node-out-of-service.ts';
-import { blockedKey } from '../../domain/zone/drain.ts';
+import { blockedKey } from '../../domain/zone/kubernetes/drain.ts';
 import { makeClusterRules } from './cluster-rules.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { DRAIN_CASES } from './drain-cases.ts';

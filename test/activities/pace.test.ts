@@ -8,11 +8,11 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, mock, suite, test, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { connect } from '../../activities/cloud/clients.ts';
-import { underLeave } from '../../activities/cloud/leave.ts';
-import { LONGEST_WAIT_MS, Pace } from '../../activities/cloud/pace.ts';
-import { asActivity } from '../../activities/frame/failures.ts';
-import { RequestBudgets } from '../../sandbox/aws/request-budget.ts';
+import { connect } from '../../activities/cloud/aws/clients.ts';
+import { underLeave } from '../../activities/cloud/mutation-guard.ts';
+import { LONGEST_WAIT_MS, Pace } from '../../activities/cloud/aws/rate-limiter.ts';
+import { asActivity } from '../../activities/runtime/failures.ts';
+import { RequestBudgets } from '../../sandbox/aws/proxy/request-budget.ts';
 import { inActivity } from './run-effect.ts';
 
 suite('the pace that AWS allows', () => {

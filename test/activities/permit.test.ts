@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, mock, suite, test } from 'node:test';
 import { FRESH_MS, permit } from '../../activities/cloud/fences.ts';
-import type { Fence, Lease } from '../../domain/keeper/fence.ts';
-import type { Open } from '../../domain/keeper/leases.ts';
+import type { Fence, Lease } from '../../domain/lock/fence.ts';
+import type { Open } from '../../domain/lock/leases.ts';
 
 const lease: Fence = { zone: 'zone03', epoch: 1, number: 3, operation: 'roll.1' };
 const REQUEST = 'TerminateInstances';

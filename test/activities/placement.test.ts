@@ -1,12 +1,12 @@
 /** Labels that say where services may run, on nodes of a real API server. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
-import { nodeCordonEffect } from '../../activities/effects/node.ts';
-import { servicePlacementEffect } from '../../activities/effects/service-definition.ts';
+import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { nodeCordonEffect } from '../../activities/node/node-handlers.ts';
+import { servicePlacementEffect } from '../../activities/service/definition-handlers.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { groupLabels, placedLabel } from '../../domain/zone/node-labels.ts';
-import { placeService, placeWithout } from '../../domain/services/placement.ts';
+import { groupLabels, placedLabel } from '../../domain/zone/spec/node-labels.ts';
+import { placeService, placeWithout } from '../../domain/services/plan/placement.ts';
 import { someWorkers } from '../domain/workers.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { effectRunner, SETTINGS, someOwner, untilSettled } from './run-effect.ts';

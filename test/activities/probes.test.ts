@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
-import { failing } from '../../activities/looks/health.ts';
+import { failing } from '../../activities/zone/health-queries.ts';
 
 test('of hundreds of machines few are asked at once, and one that is silent keeps no other from being asked', async (t) => {
   const alive = setInterval(() => undefined, 1_000);

@@ -3,16 +3,21 @@ import { CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { readEnvironment } from '../../activities/cloud/environment.ts';
-import { readHolding, writeHolding } from '../../activities/cloud/holdings.ts';
-import { changeRecords, recordSetOf, recordSetsOf, valuesOf } from '../../activities/cloud/record-sets.ts';
-import { environmentActs } from '../../activities/acts/environment.ts';
-import { manifestActs } from '../../activities/acts/manifests.ts';
-import { stillLedLooks } from '../../activities/looks/dns.ts';
-import { environmentNamesEffect } from '../../activities/effects/dns-records.ts';
-import type { Dns } from '../../domain/dns.ts';
+import { readEnvironment } from '../../activities/cloud/store/environment.ts';
+import { readHolding, writeHolding } from '../../activities/cloud/store/locks.ts';
+import {
+  changeRecords,
+  recordSetOf,
+  recordSetsOf,
+  valuesOf,
+} from '../../activities/cloud/aws/record-sets.ts';
+import { environmentActs } from '../../activities/dns/environment-mutations.ts';
+import { manifestActs } from '../../activities/zone/manifest-mutations.ts';
+import { stillLedLooks } from '../../activities/dns/dns-queries.ts';
+import { environmentNamesEffect } from '../../activities/dns/record-handlers.ts';
+import type { Dns } from '../../domain/network/dns.ts';
 import type { DnsRecord } from '../../domain/resources/dns-records.ts';
-import { manifestKey, type ZoneManifest } from '../../domain/zone/manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { activeZone, zoneFacts } from '../domain/zone-fixtures.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';

@@ -18,7 +18,7 @@ import {
   PutRolePolicyCommand,
 } from '@aws-sdk/client-iam';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
-import { recorded } from '../../activities/cloud/recording.ts';
+import { recorded } from '../../activities/cloud/aws/recording.ts';
 import { ACCOUNT } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { readCalls, replay } from './replayed-calls.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { permitsOf } from '../../activities/cloud/fences.ts';
-import { connect } from '../../activities/cloud/clients.ts';
-import type { Effects } from '../../activities/frame/effect-types.ts';
+import { connect } from '../../activities/cloud/aws/clients.ts';
+import type { Effects } from '../../activities/runtime/handler-types.ts';
 import {
   createActivities,
   createAwsEffects,

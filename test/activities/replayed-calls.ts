@@ -7,8 +7,8 @@ import * as iam from '@aws-sdk/client-iam';
 import * as route53 from '@aws-sdk/client-route-53';
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Clients } from '../../activities/cloud/clients.ts';
-import type { RecordedCall } from '../../activities/cloud/recording.ts';
+import type { Clients } from '../../activities/cloud/aws/clients.ts';
+import type { RecordedCall } from '../../activities/cloud/aws/recording.ts';
 import { startCloud } from './emulator.ts';
 
 /** Objects and keys are left out: what they hold is not in the record. */

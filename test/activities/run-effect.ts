@@ -1,10 +1,10 @@
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Leased } from '../../activities/frame/act.ts';
-import { effectActivities } from '../../activities/frame/effect.ts';
-import type { Found } from '../../activities/cloud/found.ts';
-import type { EffectSettings, Effect, EffectInput } from '../../activities/frame/effect-types.ts';
+import type { Leased } from '../../activities/runtime/wrappers.ts';
+import { effectActivities } from '../../activities/runtime/handler-activities.ts';
+import type { Found } from '../../activities/cloud/aws/found.ts';
+import type { EffectSettings, Effect, EffectInput } from '../../activities/runtime/handler-types.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import type { Kind, PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';

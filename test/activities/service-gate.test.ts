@@ -5,10 +5,10 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { looking } from '../../activities/frame/act.ts';
-import { serviceGateLooks } from '../../activities/looks/service-gate.ts';
+import { looking } from '../../activities/runtime/wrappers.ts';
+import { serviceGateLooks } from '../../activities/service/metric-gate-queries.ts';
 import { freePort } from '../../clients/access/free-port.ts';
-import { withoutNaN, type Gate } from '../../domain/services/strategy.ts';
+import { withoutNaN, type Gate } from '../../domain/services/spec/strategy.ts';
 import { TestPrometheus } from '../services/prometheus.ts';
 import { inActivity, untilSettled } from './run-effect.ts';
 

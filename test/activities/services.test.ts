@@ -1,26 +1,31 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { serviceActs } from '../../activities/acts/services.ts';
-import { withDiscovery } from '../../activities/cloud/discovery.ts';
-import { openEtcd } from '../../activities/cloud/etcd.ts';
-import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
-import { tellWorkers } from '../../activities/cloud/worker-ports.ts';
-import { disruptionBudgetEffect } from '../../activities/effects/disruption-budget.ts';
-import { serviceDefinitionEffect } from '../../activities/effects/service-definition.ts';
+import { serviceActs } from '../../activities/service/service-mutations.ts';
+import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
+import { openEtcd } from '../../activities/cloud/etcd/client.ts';
+import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { tellWorkers } from '../../activities/cloud/kubernetes/worker-ports.ts';
+import { disruptionBudgetEffect } from '../../activities/service/disruption-budget-handler.ts';
+import { serviceDefinitionEffect } from '../../activities/service/definition-handlers.ts';
 import {
   serviceGenerationEffect,
   serviceShrinkEffect,
   serviceWithdrawalEffect,
-} from '../../activities/effects/service-generation.ts';
-import { looking } from '../../activities/frame/act.ts';
-import { serviceLooks } from '../../activities/looks/services.ts';
-import { listPods, readSet } from '../../activities/services/sets.ts';
+} from '../../activities/service/rollout-handlers.ts';
+import { looking } from '../../activities/runtime/wrappers.ts';
+import { serviceLooks } from '../../activities/service/service-queries.ts';
+import { listPods, readSet } from '../../activities/service/stateful-sets.ts';
 import { definitionKey } from '../../domain/discovery/keys.ts';
 import { NUMBER_LABEL, WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
-import { parse } from '../../domain/parse.ts';
-import { generationLabels, NAMESPACE, setName, statefulSet } from '../../domain/services/objects.ts';
-import { shapeOf, versionOf } from '../../domain/services/shape.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import {
+  generationLabels,
+  NAMESPACE,
+  setName,
+  statefulSet,
+} from '../../domain/services/kubernetes/objects.ts';
+import { shapeOf, versionOf } from '../../domain/services/kubernetes/shape.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
 

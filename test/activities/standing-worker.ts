@@ -2,8 +2,8 @@
 import { CreateVpcCommand } from '@aws-sdk/client-ec2';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
-import { connect } from '../../activities/cloud/clients.ts';
-import type { Fence } from '../../domain/keeper/fence.ts';
+import { connect } from '../../activities/cloud/aws/clients.ts';
+import type { Fence } from '../../domain/lock/fence.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
 import { changeWithin, everyActivity } from './every-activity.ts';
 import { SETTINGS } from './run-effect.ts';

@@ -5,9 +5,9 @@ import { GetObjectCommand, PutBucketEncryptionCommand, PutObjectCommand, S3Clien
 import { AssumeRoleCommand } from '@aws-sdk/client-sts';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { uploadStream } from '../../activities/cloud/upload.ts';
+import { uploadStream } from '../../activities/cloud/store/upload.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { workerPolicy } from '../../domain/worker-policies.ts';
+import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
 import { ACCOUNT, clientSettings, REGION, refusal, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';

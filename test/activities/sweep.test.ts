@@ -1,12 +1,12 @@
 import { CreateTagsCommand, DescribeVpcsCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { accountLooks } from '../../activities/looks/account.ts';
-import { leftoversActs } from '../../activities/acts/leftovers.ts';
-import { sweepLooks, type Sweep } from '../../activities/looks/sweep.ts';
-import { connect } from '../../activities/cloud/clients.ts';
+import { accountLooks } from '../../activities/iam/account-queries.ts';
+import { leftoversActs } from '../../activities/zone/sweep-mutations.ts';
+import { sweepLooks, type Sweep } from '../../activities/zone/sweep-queries.ts';
+import { connect } from '../../activities/cloud/aws/clients.ts';
 import { createAwsEffects, createPkiEffects } from '../../activities/index.ts';
-import { storeDocumentEffect } from '../../activities/effects/store-document.ts';
+import { storeDocumentEffect } from '../../activities/store/document-handler.ts';
 import type { Kind, PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { REGION } from '../sandbox/aws-front.ts';

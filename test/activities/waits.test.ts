@@ -6,13 +6,13 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { connect, type Clients } from '../../activities/cloud/clients.ts';
-import type { Effect, EffectInput } from '../../activities/frame/effect-types.ts';
+import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
+import type { Effect, EffectInput } from '../../activities/runtime/handler-types.ts';
 import { createAwsEffects } from '../../activities/index.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import { AwsError } from '../../sandbox/aws/call.ts';
-import { renderRefusal } from '../../sandbox/aws/refusal.ts';
-import { renderXml, type XmlObject } from '../../sandbox/aws/xml.ts';
+import { AwsError } from '../../sandbox/aws/proxy/call.ts';
+import { renderRefusal } from '../../sandbox/aws/proxy/refusal.ts';
+import { renderXml, type XmlObject } from '../../sandbox/aws/proxy/xml.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { effectRunner, someOwner } from './run-effect.ts';
 

@@ -14,9 +14,9 @@ import { MachineFiles, type MachineFile } from '../../agents/host/files.ts';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { LEFT_METRICS } from '../../domain/machines/monitoring.ts';
-import { CREDENTIALS, serviceProfiles, type Credential } from '../../domain/services/credentials.ts';
-import { givenByNode } from '../../domain/services/given.ts';
-import { serviceSchema } from '../../domain/services/service.ts';
+import { CREDENTIALS, serviceProfiles, type Credential } from '../../domain/services/spec/credentials.ts';
+import { givenByNode } from '../../domain/services/kubernetes/node-mounts.ts';
+import { serviceSchema } from '../../domain/services/spec/service.ts';
 import {
   DOMAIN,
   machineConfig,

@@ -9,9 +9,9 @@ import { after, afterEach, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from '../../clients/access/free-port.ts';
 import { RouterConfiguration } from '../../agents/router/configuration.ts';
-import { readRouting } from '../../activities/services/routing.ts';
-import { discoveryLooks } from '../../activities/looks/discovery.ts';
-import type { EtcdAccess } from '../../activities/cloud/etcd.ts';
+import { readRouting } from '../../activities/service/routing.ts';
+import { discoveryLooks } from '../../activities/service/discovery-queries.ts';
+import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import {
   CHANGED_KEY,
   agentKey,

@@ -8,7 +8,7 @@ import { createServer as createTlsServer, request } from 'node:https';
 import { after, afterEach, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type PeerCertificate } from 'node:tls';
-import { discoveryLooks } from '../../activities/looks/discovery.ts';
+import { discoveryLooks } from '../../activities/service/discovery-queries.ts';
 import { createAuthority } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { openDiscovery } from '../../agents/discovery/client.ts';

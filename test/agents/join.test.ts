@@ -14,7 +14,7 @@ import { openMachineStore } from '../../agents/host/store.ts';
 import type { Systemd } from '../../agents/host/systemd.ts';
 import { machineKeys, phaseReportSchema } from '../../domain/machine-config.ts';
 import { RELEASE } from '../../domain/release.ts';
-import { borderActivities } from '../../domain/zone/border-activities.ts';
+import { borderActivities } from '../../domain/zone/state/border-activities.ts';
 import { CERTIFICATE_LATE, LEFT_METRICS } from '../../domain/machines/monitoring.ts';
 import {
   BUCKET,

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { fetch } from 'undici';
-import { keptLogs, type Whose } from '../../clients/access/kept-logs.ts';
+import { keptLogs, type Whose } from '../../clients/access/stored-logs.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { DAY, MINUTE } from '../../domain/durations.ts';
-import type { LogLine, LogWish } from '../../domain/logs.ts';
+import type { LogLine, LogWish } from '../../domain/logs/logs.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { obtainAll } from '../../toolchain/index.ts';
 import { TestLogs, TestMachine } from './log-fixture.ts';

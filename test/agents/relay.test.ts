@@ -1,7 +1,7 @@
 /** What a border does for hosts that are not EC2, with a real zone store. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { hostEffect } from '../../activities/effects/host.ts';
+import { hostEffect } from '../../activities/machine/host-handler.ts';
 import { OWN_KEYS } from '../../agents/host/relayed-store.ts';
 import { openMachineStore, type MachineStore } from '../../agents/host/store.ts';
 import { relay, type Asked } from '../../agents/relay/relay.ts';

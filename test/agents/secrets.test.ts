@@ -7,8 +7,8 @@ import { sealForMachine } from '../../activities/pki/seal-for-machine.ts';
 import { ServiceSecrets } from '../../agents/credentials/secrets.ts';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { HOUR } from '../../domain/durations.ts';
-import { givenByNode } from '../../domain/services/given.ts';
-import { SECRETS, secretsRequest, type SecretValues } from '../../domain/services/secrets.ts';
+import { givenByNode } from '../../domain/services/kubernetes/node-mounts.ts';
+import { SECRETS, secretsRequest, type SecretValues } from '../../domain/services/spec/secrets.ts';
 import { machineConfig, makeRoot, memoryStore, requestsIn, type MemoryStore } from './machine-fixture.ts';
 
 const USER = process.getuid?.() || 65_534;

@@ -21,7 +21,7 @@ import type { Definition } from '../../domain/discovery/values.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { SIGN_IN, SIGN_IN_PLACE } from '../../domain/machines/sign-in.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
-import { secretsRequest, type SecretValues } from '../../domain/services/secrets.ts';
+import { secretsRequest, type SecretValues } from '../../domain/services/spec/secrets.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { TestProvider } from '../activities/openid-provider.ts';
 import { serverPair } from './acme-fixture.ts';

@@ -8,12 +8,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { ServiceUnits } from '../../agents/presence/units.ts';
-import { parse } from '../../domain/parse.ts';
-import { parseYaml } from '../../domain/yaml.ts';
-import { statefulSet } from '../../domain/services/objects.ts';
-import type { ServiceSpec } from '../../domain/services/service.ts';
-import { shapeOf } from '../../domain/services/shape.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
+import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
+import type { ServiceSpec } from '../../domain/services/spec/service.ts';
+import { shapeOf } from '../../domain/services/kubernetes/shape.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { eventually } from '../workflows/frame.ts';
 import { machineConfig, makeRoot } from './machine-fixture.ts';
 

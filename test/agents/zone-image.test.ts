@@ -13,7 +13,7 @@ import { authorityProfiles, SERVICE_ACCOUNT_KEY } from '../../domain/pki/authori
 import { ROLES, type MachineRole } from '../../domain/pki/facts.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
 import { recipeSchema } from '../../domain/recipe.ts';
-import { parseYaml } from '../../domain/yaml.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
 import { SOURCE_IMAGE_LINKS } from '../../sandbox/machines/source-image-files.ts';
 import { BASE_PACKAGES } from '../../toolchain/base-root.ts';
 import { TOOLS } from '../../toolchain/index.ts';

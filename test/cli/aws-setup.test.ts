@@ -1,7 +1,6 @@
 /** An empty account is set up by what AWS itself carries out; played by an emulator of CloudFormation that is not ours. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
-import type { ChildProcess } from 'node:child_process';
+import { spawnSync, type ChildProcess } from 'node:child_process';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -13,12 +12,12 @@ import { freePort } from '../../clients/access/free-port.ts';
 import { carryOutChanges, forget, proposeChanges, settledStack } from '../../clients/setup/change-set.ts';
 import { storeIssues } from '../../clients/zone-store.ts';
 import { withAws } from '../../connections/aws.ts';
-import { boundaryArn } from '../../domain/account-names.ts';
-import { accountStack } from '../../domain/account-stack.ts';
-import { workerPolicy } from '../../domain/worker-policies.ts';
+import { boundaryArn } from '../../domain/aws/account-names.ts';
+import { accountStack } from '../../domain/iam/account-stack.ts';
+import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import { obtain } from '../../toolchain/index.ts';
-import { ADMIN, end, REGION, run } from '../sandbox/aws-front.ts';
 import { skipWithout } from '../optional-tools.ts';
+import { ADMIN, end, REGION, run } from '../sandbox/aws-front.ts';
 import { ranAs } from './in-process.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-setup-'));

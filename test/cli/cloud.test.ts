@@ -24,7 +24,7 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { parse as parseYaml, stringify } from 'yaml';
-import { valuesOf } from '../../clients/cli/completion.ts';
+import { valuesOf } from '../../clients/cli/shell/completion.ts';
 import { followBakeLog } from '../../clients/images/bake-log.ts';
 import { findRecord, records, type OperationRecord } from '../../clients/operations/records.ts';
 import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
@@ -33,14 +33,14 @@ import { planOf } from '../../clients/zones/prepare.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { AGENTS } from '../../domain/agents.ts';
-import { recipeKey } from '../../domain/archive.ts';
+import { recipeKey } from '../../domain/image/archive.ts';
 import { AGENTS_TAG } from '../../domain/image/plan.ts';
 import { LOG_AGENTS } from '../../domain/machines/kept-logs.ts';
 import { MONITORS } from '../../domain/machines/monitoring.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
-import { emptyRecord, servicesRecordKey } from '../../domain/services/record.ts';
-import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/manifest.ts';
-import { MANY } from '../../sandbox/aws/profiles.ts';
+import { emptyRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
+import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { MANY } from '../../sandbox/aws/proxy/profiles.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { servicesOf, withServices } from '../decisions/running-services.ts';
 import { activeZone } from '../decisions/zones.ts';

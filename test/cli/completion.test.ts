@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { offersFor } from '../../clients/cli/completion.ts';
+import { offersFor } from '../../clients/cli/shell/completion.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { freshPerson, useTemporal, zonewright } from './cli.ts';
 import { ran } from './in-process.ts';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { request, type IncomingHttpHeaders } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
-import { asker } from '../../clients/cli/dashboard.ts';
+import { asker } from '../../clients/cli/servers/dashboard.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { serveDashboard } from '../../clients/dashboard/serve.ts';
 import { withAws } from '../../connections/aws.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { explainText } from '../../clients/terminal/explanation.ts';
 import { explanationText, type Explanation } from '../../domain/explain.ts';
-import { delegationRecord } from '../../domain/zone/naming.ts';
+import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
 
 const record = delegationRecord('zone03.prod.example.com', ['ns-1.example.net', 'ns-2.example.org']);
 const explanation: Explanation = {

@@ -7,7 +7,7 @@ import { existsSync, globSync, mkdirSync, readFileSync, statSync, symlinkSync, w
 import { createServer, type AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { shellWord } from '../../clients/cli/invocation.ts';
+import { shellWord } from '../../clients/cli/shell/invocation.ts';
 import { debianImage, findSourceImage } from '../../clients/images/source-image.ts';
 import { prepareCreateZone } from '../../clients/requests/create-zone.ts';
 import { readServices } from '../../clients/services/read-services.ts';

@@ -10,7 +10,7 @@ import { Exporter } from '../../clients/metrics/exporter.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { backupFolder, backupKeys, type ProofRecord } from '../../domain/etcd/backup.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
-import { manifestKey } from '../../domain/zone/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';

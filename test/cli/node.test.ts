@@ -2,21 +2,17 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
-import type { TestContext } from 'node:test';
+import { after, before, test, type TestContext } from 'node:test';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { stringify } from 'yaml';
-import { layOut } from '../../domain/zone/layout.ts';
-import { manifestKey, newManifest } from '../../domain/zone/manifest.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import { planZone } from '../../domain/zone/plan.ts';
+import { layOut } from '../../domain/zone/layout/layout.ts';
+import { planZone } from '../../domain/zone/operations/create.ts';
+import { manifestKey, newManifest, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { startCloud } from '../activities/emulator.ts';
-import type { Cloud } from '../activities/emulator.ts';
+import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { refOf, zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
-import { freshPerson } from './cli.ts';
-import type { CliResult } from './cli.ts';
+import { freshPerson, type CliResult } from './cli.ts';
 import { ranAs } from './in-process.ts';
 
 const BUCKET = 'cli-node-store';

@@ -18,7 +18,7 @@ import { listOperations } from '../../clients/operations/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { readText } from '../../connections/zone-store.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { manifestKey } from '../../domain/zone/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { asked, control, eventually } from '../workflows/frame.ts';

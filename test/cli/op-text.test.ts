@@ -4,7 +4,7 @@ import { after, before, test } from 'node:test';
 import { describeWorkflow } from '../../clients/operations/describe.ts';
 import { listOperations } from '../../clients/operations/operations.ts';
 import { withTemporal } from '../../connections/session.ts';
-import { operationIdOf } from '../../domain/operation-id.ts';
+import { operationIdOf } from '../../domain/operations/operation-id.ts';
 import { eventually } from '../workflows/frame.ts';
 import { zonewright } from './cli.ts';
 import { ranAs } from './in-process.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { zonewright } from './cli.ts';
 
 const convert = (file: string) =>

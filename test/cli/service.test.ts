@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import { withImages } from '../../clients/services/read-services.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { freshPerson } from './cli.ts';
 import { ranAs } from './in-process.ts';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import stringWidth from 'string-width';
-import { showLines } from '../../clients/cli/logs.ts';
+import { showLines } from '../../clients/cli/logs/commands.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { commandsOf } from '../../clients/cli/run.ts';
 import { text as svgText, widthOf } from '../../clients/pictures/svg.ts';
@@ -13,9 +13,9 @@ import { table, type Output } from '../../clients/terminal/output.ts';
 import { PLAIN } from '../../clients/terminal/progress-tree.ts';
 import { picture } from '../../clients/terminal/screen.ts';
 import { explanationText, type Explanation } from '../../domain/explain.ts';
-import { grepExpression } from '../../domain/logs.ts';
-import { parse } from '../../domain/parse.ts';
-import { proxy } from '../../domain/zone/fields.ts';
+import { grepExpression } from '../../domain/logs/logs.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { proxy } from '../../domain/zone/spec/fields.ts';
 
 const AT = '2030-01-01T00:00:00.000Z';
 const FORGED = 'x\u001b[2J\u009b2J\r\u202e\ndecided: plan: approve (boss)';

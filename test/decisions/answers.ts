@@ -1,8 +1,8 @@
-import { pageKey } from '../../domain/kept-text.ts';
+import { pageKey } from '../../domain/store/operation-text.ts';
 import { projectChange } from '../../domain/etcd/quorum.ts';
-import { unheld } from '../../domain/keeper/leases.ts';
-import { LISTED_KINDS, planAdoption } from '../../domain/zone/adopt.ts';
-import { mustBeLost, planWipe } from '../../domain/zone/wipe.ts';
+import { unheld } from '../../domain/lock/leases.ts';
+import { LISTED_KINDS, planAdoption } from '../../domain/zone/operations/adopt.ts';
+import { mustBeLost, planWipe } from '../../domain/zone/operations/wipe.ts';
 import type { Answers } from './asked.ts';
 import { backupAnswers } from './backup-answers.ts';
 import { planAnswers } from './plan-answers.ts';

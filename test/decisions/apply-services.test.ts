@@ -1,4 +1,4 @@
-import { servicesText } from '../../domain/services/spec.ts';
+import { servicesText } from '../../domain/services/spec/spec.ts';
 import { fails, USUAL, type Script } from './cloud.ts';
 import { decisions } from './decisions.ts';
 import { NOBODY_ANSWERS } from './run.ts';

@@ -1,10 +1,10 @@
 /** Whatever size a zone has: no run of an operation has a long history, and no payload is large. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { keeperId } from '../../domain/keeper/leases.ts';
-import type { Standing } from '../../domain/keeper/messages.ts';
+import { keeperId } from '../../domain/lock/leases.ts';
+import type { Standing } from '../../domain/lock/messages.ts';
 import type { OperationType } from '../../domain/operations.ts';
-import { servicesText } from '../../domain/services/spec.ts';
+import { servicesText } from '../../domain/services/spec/spec.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { isExhaustive } from '../sampling.ts';
 import { eventually } from '../workflows/frame.ts';

@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
-import type { EffectInput } from '../../activities/frame/effect-types.ts';
-import { asActivity } from '../../activities/frame/failures.ts';
+import type { EffectInput } from '../../activities/runtime/handler-types.ts';
+import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet, ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import { kinds, type Kind } from '../../domain/resources/index.ts';
 import { answers } from './answers.ts';

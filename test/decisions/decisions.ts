@@ -3,7 +3,7 @@ import { after, before, suite, test } from 'node:test';
 import type { FailureType } from '../../domain/errors.ts';
 import { operations, type OperationType, type StartInput } from '../../domain/operations.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import type { ZoneState } from '../../domain/zone/manifest.ts';
+import type { ZoneState } from '../../domain/zone/state/manifest.ts';
 import type { Script } from './cloud.ts';
 import { mustBeKnown, nameOf } from './questions.ts';
 import type { Run } from './run.ts';

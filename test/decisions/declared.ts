@@ -1,6 +1,6 @@
 import { RELEASE } from '../../domain/release.ts';
-import { borderActivities } from '../../domain/zone/border-activities.ts';
-import { borderNeeds, type OperationOn } from '../../domain/zone/border-needs.ts';
+import { borderActivities } from '../../domain/zone/state/border-activities.ts';
+import { borderNeeds, type OperationOn } from '../../domain/zone/state/border-needs.ts';
 
 const SERVED_BY_ALL = borderActivities('0.1.0').filter((name) => borderActivities(RELEASE).includes(name));
 

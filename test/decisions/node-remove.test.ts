@@ -1,4 +1,4 @@
-import type { Blocked } from '../../domain/zone/drain.ts';
+import type { Blocked } from '../../domain/zone/kubernetes/drain.ts';
 import { fails, inTurn, USUAL, type Script } from './cloud.ts';
 import { decisions, type Case } from './decisions.ts';
 import { NOBODY_ANSWERS } from './run.ts';

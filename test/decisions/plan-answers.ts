@@ -1,11 +1,11 @@
 import { planners, type PlanMeans } from '../../domain/planners.ts';
-import { pageOf, pageKey } from '../../domain/kept-text.ts';
-import { partOfPlan, planInput, splitPlan } from '../../domain/stored-plan.ts';
-import { groundOf } from '../../domain/services/ground.ts';
+import { pageOf, pageKey } from '../../domain/store/operation-text.ts';
+import { partOfPlan, planInput, splitPlan } from '../../domain/store/plan.ts';
+import { groundOf } from '../../domain/services/plan/zone-state.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import type { PlanRequest } from '../../activities/acts/plans.ts';
+import type { PlanRequest } from '../../activities/operation/plan-mutations.ts';
 import type { Answers } from './asked.ts';
 import { backupAnswers } from './backup-answers.ts';
 import type { World } from './world.ts';

@@ -1,6 +1,6 @@
-import { wishHash } from '../../domain/services/change.ts';
-import { rollOptionsSchema } from '../../domain/services/roll.ts';
-import type { ServiceSpec } from '../../domain/services/service.ts';
+import { wishHash } from '../../domain/services/plan/change.ts';
+import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { fails, inTurn, USUAL } from './cloud.ts';
 import { decisions, type Case } from './decisions.ts';
 import { NOBODY_ANSWERS } from './run.ts';

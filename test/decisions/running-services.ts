@@ -1,8 +1,8 @@
-import { parse } from '../../domain/parse.ts';
-import { groundOf } from '../../domain/services/ground.ts';
-import { planRoll, rollOptionsSchema } from '../../domain/services/roll.ts';
-import { servicesSchema, servicesText, type ServicesSpec } from '../../domain/services/spec.ts';
-import { generationSteps } from '../../workflows/services/steps.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { servicesSchema, servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { generationSteps } from '../../workflows/service/steps.ts';
 import type { Effected, World } from './world.ts';
 
 /** A file with services of three instances each, by image. */

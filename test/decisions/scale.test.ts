@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import type { OperationType } from '../../domain/operations.ts';
-import { workersOf } from '../../domain/zone/pools.ts';
+import { workersOf } from '../../domain/zone/layout/pools.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { isExhaustive } from '../sampling.ts';
 import { fails, type Script } from './cloud.ts';

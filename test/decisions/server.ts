@@ -3,14 +3,14 @@ import { ApplicationFailure, Client, type WorkflowHandle } from '@temporalio/cli
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { GracefulShutdownPeriodExpiredError, Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
-import { keeperId, type AdmissionRequest } from '../../domain/keeper/leases.ts';
+import { keeperId, type AdmissionRequest } from '../../domain/lock/leases.ts';
 import {
   KEEPER_MESSAGES,
   KEEPER_TYPE,
   type Answer,
   type Settled,
   type Standing,
-} from '../../domain/keeper/messages.ts';
+} from '../../domain/lock/messages.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
@@ -154,6 +154,6 @@ export class Server {
     });
     await this.#env.teardown();
     await this.#passing;
-    assert.deepEqual([...this.#undeclared], [], 'add these to domain/zone/border-needs.ts');
+    assert.deepEqual([...this.#undeclared], [], 'add these to domain/zone/state/border-needs.ts');
   }
 }

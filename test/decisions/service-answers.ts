@@ -1,6 +1,6 @@
-import type { FoundService } from '../../activities/services/found.ts';
+import type { FoundService } from '../../activities/service/describe.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { laterAttributes } from '../../domain/services/known-attributes.ts';
+import { laterAttributes } from '../../domain/services/plan/border-support.ts';
 import type { Answers } from './asked.ts';
 import type { World } from './world.ts';
 

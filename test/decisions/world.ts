@@ -1,15 +1,15 @@
 import { z } from 'zod';
-import type { SweepScope } from '../../activities/cloud/found.ts';
-import type { EffectInput } from '../../activities/frame/effect-types.ts';
+import type { SweepScope } from '../../activities/cloud/aws/found.ts';
+import type { EffectInput } from '../../activities/runtime/handler-types.ts';
 import type { BackupState } from '../../domain/etcd/catalogue.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { resources, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import type { ServicesSpec } from '../../domain/services/spec.ts';
-import type { RecordedService } from '../../domain/services/record.ts';
-import type { ZoneManifest } from '../../domain/zone/manifest.ts';
-import type { RecordSetSeen } from '../../domain/zone/leading-records.ts';
+import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
+import type { RecordedService } from '../../domain/services/state/record.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import type { RecordSetSeen } from '../../domain/zone/dns/environment-records.ts';
 
 export type Ref = Readonly<Record<string, unknown>> & { readonly id: string };
 export type Effected = Pick<EffectInput, 'owner' | 'plan' | 'known'>;

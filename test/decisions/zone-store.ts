@@ -1,8 +1,8 @@
 import { ZonewrightError } from '../../domain/errors.ts';
-import { groundOf, movedServices, specsOf } from '../../domain/services/ground.ts';
-import { servicesText, type ServicesSpec } from '../../domain/services/spec.ts';
-import type { RecordedService } from '../../domain/services/record.ts';
-import { destroyHash, nextToGo } from '../../domain/zone/destroy.ts';
+import { groundOf, movedServices, specsOf } from '../../domain/services/plan/zone-state.ts';
+import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import type { RecordedService } from '../../domain/services/state/record.ts';
+import { destroyHash, nextToGo } from '../../domain/zone/operations/destroy.ts';
 import {
   aboutZone,
   mustBeActive,
@@ -15,11 +15,11 @@ import {
   withoutMade,
   withState,
   type ZoneManifest,
-} from '../../domain/zone/manifest.ts';
-import type { ZonePlan } from '../../domain/zone/plan.ts';
+} from '../../domain/zone/state/manifest.ts';
+import type { ZonePlan } from '../../domain/zone/operations/create.ts';
 import type { Answers } from './asked.ts';
 import type { World } from './world.ts';
-import { workerInstances } from '../../domain/zone/pools.ts';
+import { workerInstances } from '../../domain/zone/layout/pools.ts';
 
 export const manifestOf = ({ manifest }: World): ZoneManifest => {
   if (manifest) return manifest;

@@ -1,7 +1,7 @@
 import { layersOf, resolveOutputs } from '../../domain/plan.ts';
-import { newManifest, withMade, withState } from '../../domain/zone/manifest.ts';
-import { planZone } from '../../domain/zone/plan.ts';
-import type { ZoneSpecInput } from '../../domain/zone/spec.ts';
+import { newManifest, withMade, withState } from '../../domain/zone/state/manifest.ts';
+import { planZone } from '../../domain/zone/operations/create.ts';
+import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { World, type Effected, type Ref } from './world.ts';

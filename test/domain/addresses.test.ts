@@ -19,7 +19,7 @@ import {
   zoneAddresses,
   zoneCidr,
   ZONES,
-} from '../../domain/zone/addresses.ts';
+} from '../../domain/zone/layout/addresses.ts';
 import { ROLES, type MachineRole } from '../../domain/pki/facts.ts';
 
 const given = {

@@ -6,11 +6,11 @@ import { test } from 'node:test';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { zoneQueue } from '../../domain/queues.ts';
 import { RELEASE } from '../../domain/release.ts';
-import { readStored } from '../../domain/stored.ts';
-import { borderActivities } from '../../domain/zone/border-activities.ts';
-import { BORDER_NEEDS, mustBeServed } from '../../domain/zone/border-needs.ts';
-import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/manifest.ts';
-import { findReleases, type ReleaseSources, type Tags } from '../../domain/zone/releases.ts';
+import { readStored } from '../../domain/store/formats.ts';
+import { borderActivities } from '../../domain/zone/state/border-activities.ts';
+import { BORDER_NEEDS, mustBeServed } from '../../domain/zone/state/border-needs.ts';
+import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { findReleases, type ReleaseSources, type Tags } from '../../domain/zone/state/releases.ts';
 import { isDeclared } from '../decisions/declared.ts';
 import { borderActivityLines } from '../releases/surface.ts';
 

@@ -6,7 +6,7 @@ import { suite, test } from 'node:test';
 import { readPrices } from '../../clients/prices.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { costsText, monthlyCosts } from '../../domain/costs.ts';
-import type { ZoneSpecInput } from '../../domain/zone/spec.ts';
+import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { planOf } from './zone-fixtures.ts';
 
 const prices = await readPrices();

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { dependenciesOf, layersOf, type PlannedStep } from '../../domain/plan.ts';
-import { joinSteps } from '../../domain/zone/join.ts';
-import type { ManifestEntry, ZoneAbout } from '../../domain/zone/manifest.ts';
-import { planRemove } from '../../domain/zone/remove.ts';
+import { joinSteps } from '../../domain/zone/operations/join.ts';
+import type { ManifestEntry, ZoneAbout } from '../../domain/zone/state/manifest.ts';
+import { planRemove } from '../../domain/zone/operations/remove.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 

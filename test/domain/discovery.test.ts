@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { definitionKey, memberKey, parseNodeKey, presenceKey } from '../../domain/discovery/keys.ts';
 import { readServices, serviceKeys } from '../../domain/discovery/layout.ts';
-import { project } from '../../domain/discovery/project.ts';
-import { settle, SILENCE_MS } from '../../domain/discovery/settle.ts';
+import { project } from '../../domain/discovery/projection.ts';
+import { settle, SILENCE_MS } from '../../domain/discovery/pending-changes.ts';
 import type { Entry, Member, ServiceView, ServiceViews } from '../../domain/discovery/values.ts';
 
 const entry = (key: string, value: unknown, created = 1): Entry => ({

@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { selects, type BudgetView, type LabelSelector } from '../../domain/zone/budgets.ts';
+import {
+  selects,
+  type BudgetView,
+  type LabelSelector,
+} from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import {
   blockedKey,
   blockedText,
@@ -8,8 +12,8 @@ import {
   overdue,
   planWithdrawals,
   type Blocked,
-} from '../../domain/zone/drain.ts';
-import { cameLater, type PodView } from '../../domain/zone/pods.ts';
+} from '../../domain/zone/kubernetes/drain.ts';
+import { cameLater, type PodView } from '../../domain/zone/kubernetes/pods.ts';
 
 const NOW = Date.parse('2026-01-01T12:00:00.000Z');
 const at = (seconds: number): string => new Date(NOW + seconds * 1_000).toISOString();

@@ -3,11 +3,11 @@ import { test } from 'node:test';
 import { AGENTS } from '../../domain/agents.ts';
 import { bakeId, bakeWorkflowId, type BakeContent } from '../../domain/image/bake.ts';
 import { AGENTS_TAG, KUBERNETES_TAG, planBake } from '../../domain/image/plan.ts';
-import { imageRelease } from '../../domain/zone/releases.ts';
+import { imageRelease } from '../../domain/zone/state/releases.ts';
 import { kubernetesOf } from '../../domain/recipe.ts';
 import { readRecipe } from '../../clients/recipes/read-recipe.ts';
 import { dependenciesOf, layersOf, type PlannedStep } from '../../domain/plan.ts';
-import { storeKeys } from '../../domain/store-keys.ts';
+import { storeKeys } from '../../domain/store/keys.ts';
 
 const content: BakeContent = {
   accountId: '123456789012',

@@ -1,14 +1,22 @@
 /** Never two at work on one zone, or on one service of it, whatever stands still, is terminated, reset or restored, and whenever. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import type { Fence } from '../../domain/keeper/fence.ts';
-import { isOpen, next } from '../../domain/keeper/leases.ts';
-import type { Scope } from '../../domain/keeper/scope.ts';
+import type { Fence } from '../../domain/lock/fence.ts';
+import { isOpen, next } from '../../domain/lock/leases.ts';
+import type { Scope } from '../../domain/lock/scope.ts';
 import { isExhaustive } from '../sampling.ts';
 import { exploreAll, exploreSome, type Explored } from './keeper/explore.ts';
 import { faultSteps, restoreSteps } from './keeper/faults.ts';
-import { beginning, keeperSteps, operationSteps, requestsOf, twoAtWork } from './keeper/model.ts';
-import type { Rules, Step, World } from './keeper/model.ts';
+import {
+  beginning,
+  keeperSteps,
+  operationSteps,
+  requestsOf,
+  twoAtWork,
+  type Rules,
+  type Step,
+  type World,
+} from './keeper/model.ts';
 
 const RULES: Rules = {
   next,

@@ -1,11 +1,11 @@
 /** What a border of an earlier image cannot do is refused, by what it says that it can. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parse } from '../../domain/parse.ts';
-import { planChange } from '../../domain/services/change.ts';
-import { laterAttributes } from '../../domain/services/known-attributes.ts';
-import { rollOptionsSchema } from '../../domain/services/roll.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { planChange } from '../../domain/services/plan/change.ts';
+import { laterAttributes } from '../../domain/services/plan/border-support.ts';
+import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 
 const COORDINATION = { name: 'etcd', coordination: true };

@@ -1,8 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { keptBy, notOfNow } from '../../domain/keeper/epoch.ts';
-import { fenceOf, isHolder, isOpen, next, unheld } from '../../domain/keeper/leases.ts';
-import type { AdmissionRequest, Findings, Holding, Life } from '../../domain/keeper/leases.ts';
+import { keptBy, notOfNow } from '../../domain/lock/epoch.ts';
+import {
+  fenceOf,
+  isHolder,
+  isOpen,
+  next,
+  unheld,
+  type AdmissionRequest,
+  type Findings,
+  type Holding,
+  type Life,
+} from '../../domain/lock/leases.ts';
 
 const AT = '2026-01-01T12:00:00.000Z';
 

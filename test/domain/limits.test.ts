@@ -6,11 +6,11 @@ import { suite, test } from 'node:test';
 import { startFields } from '../../clients/requests/start-options.ts';
 import { readYamlFile } from '../../clients/yaml-file.ts';
 import { readLimited } from '../../connections/read-limited.ts';
-import { inputLimitIssue, LIMITS, WITHIN } from '../../domain/limits.ts';
-import { parse } from '../../domain/parse.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
-import { lexemesWithinLimits } from '../../domain/yaml-limits.ts';
-import { parseYaml } from '../../domain/yaml.ts';
+import { inputLimitIssue, LIMITS, WITHIN } from '../../domain/input/limits.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
+import { lexemesWithinLimits } from '../../domain/input/yaml-limits.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
 
 const lines = (count: number, line: (at: number) => string): string =>
   Array.from({ length: count }, (_, at) => line(at)).join('\n');

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'node:test';
-import { neededText } from '../../domain/needed-text.ts';
+import { neededText } from '../../domain/logs/required-text.ts';
 
 const cases: readonly (readonly [pattern: string, needed: readonly (readonly string[])[]])[] = [
   ['order [0-9]*99999 .*(refused|paid)', [['order '], ['99999 '], ['refused', 'paid']]],

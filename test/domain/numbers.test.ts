@@ -1,11 +1,11 @@
 /** Percentages and quantities in `services.yml` mean what they mean in Kubernetes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parse } from '../../domain/parse.ts';
-import { planChange } from '../../domain/services/change.ts';
-import { planRoll, rollOptionsSchema, type RollRequest } from '../../domain/services/roll.ts';
-import { shapeOf, versionOf, withoutEffect } from '../../domain/services/shape.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { planChange } from '../../domain/services/plan/change.ts';
+import { planRoll, rollOptionsSchema, type RollRequest } from '../../domain/services/plan/roll.ts';
+import { shapeOf, versionOf, withoutEffect } from '../../domain/services/kubernetes/shape.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 
 function request(count: number, service: object = {}, container: object = {}): RollRequest {

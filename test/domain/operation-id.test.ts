@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { operationIdOf } from '../../domain/operation-id.ts';
+import { operationIdOf } from '../../domain/operations/operation-id.ts';
 
 test('two runs of one workflow id that began at the same moment are two operations', () => {
   // As the server gives them: the time in front, chance behind.

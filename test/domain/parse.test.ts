@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { nearestWord } from '../../domain/spelling.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { nearestWord } from '../../domain/text/spelling.ts';
 
 const schema = z.strictObject({
   machines: z

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EC2Client } from '@aws-sdk/client-ec2';
-import { ec2Principal, serviceSuffix } from '../../domain/partitions.ts';
+import { ec2Principal, serviceSuffix } from '../../domain/aws/partitions.ts';
 
 const REGIONS = [
   'eu-central-1',

@@ -6,7 +6,7 @@ import {
   placeService,
   placeWithout,
   type WorkerNode,
-} from '../../domain/services/placement.ts';
+} from '../../domain/services/plan/placement.ts';
 import type { Placement } from '../../domain/resources/service-placement.ts';
 import { isExhaustive } from '../sampling.ts';
 

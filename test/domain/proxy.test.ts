@@ -1,7 +1,7 @@
 /** The rules for proxy variables. Nothing here opens a connection. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { proxyFor } from '../../domain/proxy.ts';
+import { proxyFor } from '../../domain/network/proxy.ts';
 
 const PROXY = 'http://proxy.test:3128/';
 const BOTH = { https_proxy: PROXY, http_proxy: PROXY };

@@ -7,9 +7,9 @@ import {
 } from '@temporalio/common';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { endedText } from '../../domain/reasons/ended.ts';
-import { reasonOf, remarked, shortened } from '../../domain/reasons/failure.ts';
-import { whyNotUp, type ContainerSeen, type PodEvent, type PodSeen } from '../../domain/reasons/pod.ts';
+import { endedText } from '../../domain/failures/exit-reason.ts';
+import { reasonOf, remarked, shortened } from '../../domain/failures/failure.ts';
+import { whyNotUp, type ContainerSeen, type PodEvent, type PodSeen } from '../../domain/failures/pod.ts';
 
 const thrown = (name: string, message: string, more: object = {}): Error =>
   Object.assign(new Error(message), { name, ...more });

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { canonicalListing } from '../../domain/archive.ts';
+import { canonicalListing } from '../../domain/image/archive.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
+import { parse } from '../../domain/input/parse.ts';
 import { recipeSchema } from '../../domain/recipe.ts';
-import { parseYaml } from '../../domain/yaml.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
 
 const parseRecipe = (text: string, where: string) => parse(recipeSchema, parseYaml(text, where), where);
 const minimal = 'name: web\ninstanceType: t3.small\n';

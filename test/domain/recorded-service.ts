@@ -1,7 +1,7 @@
-import { parse } from '../../domain/parse.ts';
-import type { RecordedService } from '../../domain/services/record.ts';
-import { planRoll, rollOptionsSchema } from '../../domain/services/roll.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import type { RecordedService } from '../../domain/services/state/record.ts';
+import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 
 /** A service as its first roll has it written down. */

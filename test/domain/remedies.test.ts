@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { withRemedy } from '../../domain/reasons/remedies.ts';
+import { withRemedy } from '../../domain/failures/remedies.ts';
 
 for (const [code, said, remedy] of [
   ['InvalidParameterCombination', 'The specified instance type is not eligible for Free Tier.', /paid plan/],

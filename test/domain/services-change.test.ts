@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { planApply } from '../../domain/services/apply.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { planApply } from '../../domain/services/plan/apply.ts';
 import {
   added,
   changeText,
@@ -12,15 +12,15 @@ import {
   mustChange,
   planChange,
   type ChangeRequest,
-} from '../../domain/services/change.ts';
-import { changesText } from '../../domain/services/difference.ts';
-import type { ServicesGround } from '../../domain/services/ground.ts';
-import { instancesText } from '../../domain/services/instances.ts';
-import { withRevision, type Revision } from '../../domain/services/revisions.ts';
-import { planRoll, rollOptionsSchema } from '../../domain/services/roll.ts';
-import { placeService } from '../../domain/services/placement.ts';
+} from '../../domain/services/plan/change.ts';
+import { changesText } from '../../domain/services/plan/difference.ts';
+import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import { instancesText } from '../../domain/services/state/instances.ts';
+import { withRevision, type Revision } from '../../domain/services/state/revisions.ts';
+import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { placeService } from '../../domain/services/plan/placement.ts';
 import { isSame } from '../../domain/same.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 
 const options = rollOptionsSchema.parse({});

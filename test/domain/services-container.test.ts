@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { statefulSet } from '../../domain/services/objects.ts';
-import { shapeOf, versionOf } from '../../domain/services/shape.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
+import { shapeOf, versionOf } from '../../domain/services/kubernetes/shape.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 
 const shaped = (more: object = {}) => {
   const containers = [{ name: 'app', image: 'app:1', port: 80, ...more }];

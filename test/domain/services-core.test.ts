@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse as parseYaml } from 'yaml';
-import { serviceName } from '../../domain/services/attributes.ts';
-import { coreServices } from '../../domain/services/core.ts';
-import { serviceSchema } from '../../domain/services/service.ts';
-import type { ZoneSpecInput } from '../../domain/zone/spec.ts';
+import { serviceName } from '../../domain/services/spec/attributes.ts';
+import { coreServices } from '../../domain/services/spec/core.ts';
+import { serviceSchema } from '../../domain/services/spec/service.ts';
+import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { activeZone } from '../decisions/zones.ts';
 
 function servicesOf(changes: Partial<ZoneSpecInput>) {

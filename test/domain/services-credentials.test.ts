@@ -2,18 +2,22 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { planApply } from '../../domain/services/apply.ts';
-import { CREDENTIALS_ANNOTATION, serviceProfiles, wantedSchema } from '../../domain/services/credentials.ts';
-import { groundOf } from '../../domain/services/ground.ts';
-import { statefulSet } from '../../domain/services/objects.ts';
-import { isForWorker, placeService, placeWithout } from '../../domain/services/placement.ts';
-import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/roll.ts';
-import { shapeOf, versionOf } from '../../domain/services/shape.ts';
-import { serviceSchema } from '../../domain/services/service.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
-import { whyNotUp } from '../../domain/reasons/pod.ts';
-import { planJoin } from '../../domain/zone/join.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { planApply } from '../../domain/services/plan/apply.ts';
+import {
+  CREDENTIALS_ANNOTATION,
+  serviceProfiles,
+  wantedSchema,
+} from '../../domain/services/spec/credentials.ts';
+import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
+import { isForWorker, placeService, placeWithout } from '../../domain/services/plan/placement.ts';
+import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
+import { shapeOf, versionOf } from '../../domain/services/kubernetes/shape.ts';
+import { serviceSchema } from '../../domain/services/spec/service.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
+import { whyNotUp } from '../../domain/failures/pod.ts';
+import { planJoin } from '../../domain/zone/operations/join.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { someWorkers } from './workers.ts';
 import { activeZone } from './zone-fixtures.ts';

@@ -1,5 +1,5 @@
-import { imageRules } from '../../domain/zone/image-rules.ts';
-import { shapeOf, versionOf } from '../../domain/services/shape.ts';
+import { imageRules } from '../../domain/zone/spec/image-rules.ts';
+import { shapeOf, versionOf } from '../../domain/services/kubernetes/shape.ts';
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { chownSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -8,22 +8,22 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Reach } from '../../domain/discovery/claims.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { applyText, planApply } from '../../domain/services/apply.ts';
-import { mustChange } from '../../domain/services/change.ts';
-import type { ServicesGround } from '../../domain/services/ground.ts';
-import { disruptionBudget, statefulSet } from '../../domain/services/objects.ts';
-import { instancesText } from '../../domain/services/instances.ts';
-import type { Generation } from '../../domain/services/record.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { applyText, planApply } from '../../domain/services/plan/apply.ts';
+import { mustChange } from '../../domain/services/plan/change.ts';
+import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import { disruptionBudget, statefulSet } from '../../domain/services/kubernetes/objects.ts';
+import { instancesText } from '../../domain/services/state/instances.ts';
+import type { Generation } from '../../domain/services/state/record.ts';
 import {
   highest,
   planRoll,
   rollOptionsSchema,
   rollText,
   type RollRequest,
-} from '../../domain/services/roll.ts';
+} from '../../domain/services/plan/roll.ts';
 import { someWorkers } from './workers.ts';
-import { servicesSchema, servicesText } from '../../domain/services/spec.ts';
+import { servicesSchema, servicesText } from '../../domain/services/spec/spec.ts';
 
 const services = (more: object = {}, image = 'web:2') =>
   parse(

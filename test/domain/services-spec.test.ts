@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse as parseYaml } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { shapeOf, versionOf, withoutEffect } from '../../domain/services/shape.ts';
-import { servicesSchema, type ServicesSpec } from '../../domain/services/spec.ts';
-import { taken } from '../../domain/services/agreement.ts';
-import { words } from '../../domain/services/words.ts';
-import { parseYaml as readYaml } from '../../domain/yaml.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { shapeOf, versionOf, withoutEffect } from '../../domain/services/kubernetes/shape.ts';
+import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
+import { taken } from '../../domain/services/spec/validation.ts';
+import { words } from '../../domain/services/spec/shell-words.ts';
+import { parseYaml as readYaml } from '../../domain/input/yaml.ts';
 
 const root = join(import.meta.dirname, '../..');
 const read = (yaml: string) => parse(servicesSchema, parseYaml(yaml), 'services.yml');

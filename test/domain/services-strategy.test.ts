@@ -1,15 +1,15 @@
 import fc from 'fast-check';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parse } from '../../domain/parse.ts';
-import { planChange } from '../../domain/services/change.ts';
-import { instancesText, numbersOf } from '../../domain/services/instances.ts';
-import { movesOf } from '../../domain/services/moves.ts';
-import type { Generation } from '../../domain/services/record.ts';
-import { planRoll, rollOptionsSchema, rollText, type RollRequest } from '../../domain/services/roll.ts';
-import { serviceSchema } from '../../domain/services/service.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
-import { parseStored } from '../../domain/stored.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { planChange } from '../../domain/services/plan/change.ts';
+import { instancesText, numbersOf } from '../../domain/services/state/instances.ts';
+import { movesOf } from '../../domain/services/plan/moves.ts';
+import type { Generation } from '../../domain/services/state/record.ts';
+import { planRoll, rollOptionsSchema, rollText, type RollRequest } from '../../domain/services/plan/roll.ts';
+import { serviceSchema } from '../../domain/services/spec/service.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
+import { parseStored } from '../../domain/store/formats.ts';
 import { someWorkers } from './workers.ts';
 
 const specOf = (strategy?: object, count = 8) => {

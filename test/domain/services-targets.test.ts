@@ -1,7 +1,7 @@
 /** Whom Prometheus is told to ask, by `monitoring_endpoints`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { followsInstances, targetsOf } from '../../domain/services/targets.ts';
+import { followsInstances, targetsOf } from '../../domain/services/state/metrics-targets.ts';
 import { recordedService } from './recorded-service.ts';
 
 const zone = (...monitoring_endpoints: object[]) => ({

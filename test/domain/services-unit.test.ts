@@ -5,10 +5,10 @@ import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { test } from 'node:test';
-import { parse } from '../../domain/parse.ts';
-import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/roll.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
-import { placeOf } from '../../domain/services/unit.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
+import { placeOf } from '../../domain/services/kubernetes/unit.ts';
 import { someWorkers } from './workers.ts';
 
 const planOf = (more: object = {}) => {

@@ -9,11 +9,11 @@ import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { stringify } from 'yaml';
 import { readServices } from '../../clients/services/read-services.ts';
-import { changeText, planChange, type ServiceChange } from '../../domain/services/change.ts';
-import { statefulSet } from '../../domain/services/objects.ts';
-import { rollOptionsSchema } from '../../domain/services/roll.ts';
-import { serviceSchema, type ServiceSpec } from '../../domain/services/service.ts';
-import { shapeOf, versionOf, withoutEffect } from '../../domain/services/shape.ts';
+import { changeText, planChange, type ServiceChange } from '../../domain/services/plan/change.ts';
+import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
+import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/service.ts';
+import { shapeOf, versionOf, withoutEffect } from '../../domain/services/kubernetes/shape.ts';
 import { someWorkers } from './workers.ts';
 
 const seed = Number(process.env['ZONEWRIGHT_SEED'] ?? 1) || 1;

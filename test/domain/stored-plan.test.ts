@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sha256Hex } from '../../domain/hash.ts';
-import { pageOf } from '../../domain/kept-text.ts';
-import { splitPlan } from '../../domain/stored-plan.ts';
+import { pageOf } from '../../domain/store/operation-text.ts';
+import { splitPlan } from '../../domain/store/plan.ts';
 import { planOf } from './zone-fixtures.ts';
 
 /** What one payload of a history may carry. */

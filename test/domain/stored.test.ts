@@ -4,9 +4,9 @@ import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
 import { proofRecordSchema, snapshotRecordSchema } from '../../domain/etcd/backup.ts';
 import { checksOf, verdictOf } from '../../domain/etcd/proof.ts';
-import { holdingSchema } from '../../domain/keeper/leases.ts';
-import { parseStored, storedFormat } from '../../domain/stored.ts';
-import { newManifest, zoneManifestSchema } from '../../domain/zone/manifest.ts';
+import { holdingSchema } from '../../domain/lock/leases.ts';
+import { parseStored, storedFormat } from '../../domain/store/formats.ts';
+import { newManifest, zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
 import { backup } from './backup-fixture.ts';
 import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 

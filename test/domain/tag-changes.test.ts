@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { changesOf } from '../../domain/zone/tags.ts';
+import { changesOf } from '../../domain/zone/spec/tags.ts';
 
 test('a tag or label is set and removed under any name, also one that every object inherits', () => {
   for (const name of ['team', 'constructor', 'toString']) {

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { inspect } from 'node:util';
 import { InvalidInput, NotYet } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
-import { changesText } from '../../domain/services/difference.ts';
-import { hasUrlCredentials, redactUrls, withoutCredentials } from '../../domain/url-credentials.ts';
-import { parseYaml } from '../../domain/yaml.ts';
-import { proxy } from '../../domain/zone/fields.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { changesText } from '../../domain/services/plan/difference.ts';
+import { hasUrlCredentials, redactUrls, withoutCredentials } from '../../domain/text/url-credentials.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
+import { proxy } from '../../domain/zone/spec/fields.ts';
 import { recordedService } from './recorded-service.ts';
 
 for (const [written, shown] of [

@@ -1,4 +1,4 @@
-import type { WorkerNode } from '../../domain/services/placement.ts';
+import type { WorkerNode } from '../../domain/services/plan/placement.ts';
 
 /** Workers of a zone, in three availability zones by turns. */
 export const someWorkers = (count: number, groups: readonly string[] = []): WorkerNode[] =>

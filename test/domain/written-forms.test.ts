@@ -14,9 +14,9 @@ import { readPolicy } from '../../clients/slack/policy.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { contextNames, loadContext } from '../../connections/contexts.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
-import { parseYaml } from '../../domain/yaml.ts';
-import { changesOf } from '../../domain/zone/tags.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
+import { changesOf } from '../../domain/zone/spec/tags.ts';
 import { jsonSchemas } from '../../schema/schemas.ts';
 import { ran } from '../cli/in-process.ts';
 

@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
-import { parseYaml } from '../../domain/yaml.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
 
 const BOMB = ['a: &a [1,2,3,4,5,6,7,8,9]']
   .concat(

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { planAdoption, type Found, type Listed } from '../../domain/zone/adopt.ts';
-import { withMade, withoutMade, type ZoneManifest } from '../../domain/zone/manifest.ts';
+import { planAdoption, type Found, type Listed } from '../../domain/zone/operations/adopt.ts';
+import { withMade, withoutMade, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { activeZone } from '../decisions/zones.ts';
 
 const AT = '2026-01-02T00:00:00.000Z';

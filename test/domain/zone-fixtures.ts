@@ -1,9 +1,14 @@
-import { parse } from '../../domain/parse.ts';
+import { parse } from '../../domain/input/parse.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { resources } from '../../domain/resources/index.ts';
-import { newManifest, withMade, withState, type ZoneManifest } from '../../domain/zone/manifest.ts';
-import { zoneFactsSchema, planZone, type ZoneFacts, type ZonePlan } from '../../domain/zone/plan.ts';
-import { zoneSpecSchema, type ZoneSpec, type ZoneSpecInput } from '../../domain/zone/spec.ts';
+import { newManifest, withMade, withState, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import {
+  zoneFactsSchema,
+  planZone,
+  type ZoneFacts,
+  type ZonePlan,
+} from '../../domain/zone/operations/create.ts';
+import { zoneSpecSchema, type ZoneSpec, type ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 
 const LEAST: ZoneSpecInput = {

@@ -1,12 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { layersOf } from '../../domain/plan.ts';
-import { planJoin, type JoinPlan, type JoinRequest } from '../../domain/zone/join.ts';
-import { machineNamed } from '../../domain/zone/machine-names.ts';
-import { aboutZone, machineNames, partsOf, withMade, type ZoneManifest } from '../../domain/zone/manifest.ts';
-import { planZone } from '../../domain/zone/plan.ts';
-import { planRemove } from '../../domain/zone/remove.ts';
-import type { ZoneSpecInput } from '../../domain/zone/spec.ts';
+import { planJoin, type JoinPlan, type JoinRequest } from '../../domain/zone/operations/join.ts';
+import { machineNamed } from '../../domain/zone/layout/machine-names.ts';
+import {
+  aboutZone,
+  machineNames,
+  partsOf,
+  withMade,
+  type ZoneManifest,
+} from '../../domain/zone/state/manifest.ts';
+import { planZone } from '../../domain/zone/operations/create.ts';
+import { planRemove } from '../../domain/zone/operations/remove.ts';
+import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parse } from '../../domain/parse.ts';
-import type { RecordedService } from '../../domain/services/record.ts';
-import { planLabels, wantedLabels } from '../../domain/zone/label.ts';
-import { withMade } from '../../domain/zone/manifest.ts';
-import { groundOf } from '../../domain/services/ground.ts';
-import { groupLabels } from '../../domain/zone/node-labels.ts';
+import { parse } from '../../domain/input/parse.ts';
+import type { RecordedService } from '../../domain/services/state/record.ts';
+import { planLabels, wantedLabels } from '../../domain/zone/operations/label.ts';
+import { withMade } from '../../domain/zone/state/manifest.ts';
+import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { groupLabels } from '../../domain/zone/spec/node-labels.ts';
 import { activeZone } from '../decisions/zones.ts';
 
 const FRONTENDS = Object.keys(groupLabels(['frontends']))[0] ?? '';

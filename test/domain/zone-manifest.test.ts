@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
+import { parse } from '../../domain/input/parse.ts';
 import { dependenciesOf, layersOf } from '../../domain/plan.ts';
-import { nextToGo, planDestroy, SLOW_TO_END } from '../../domain/zone/destroy.ts';
+import { nextToGo, planDestroy, SLOW_TO_END } from '../../domain/zone/operations/destroy.ts';
 import {
   aboutZone,
   machineNames,
@@ -20,7 +20,7 @@ import {
   ZONE_STATES,
   type ManifestEntry,
   type ZoneManifest,
-} from '../../domain/zone/manifest.ts';
+} from '../../domain/zone/state/manifest.ts';
 import { planOf, randomNumbers, someSpec, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 import { activeZone } from '../decisions/zones.ts';
 

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { readStored } from '../../domain/stored.ts';
-import { ruleChanges } from '../../domain/zone/amend.ts';
-import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/manifest.ts';
-import { planMigration, type MigrateRequest } from '../../domain/zone/migrate.ts';
+import { readStored } from '../../domain/store/formats.ts';
+import { ruleChanges } from '../../domain/zone/operations/amend.ts';
+import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { planMigration, type MigrateRequest } from '../../domain/zone/operations/migrate.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 

@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { leadsTo } from '../../domain/environment.ts';
-import { answersOf, leadsAlready, ledTo, type RecordSetSeen } from '../../domain/zone/leading-records.ts';
-import { forgottenAfterSeconds, namesTo, planPromotion } from '../../domain/zone/promote.ts';
+import {
+  answersOf,
+  leadsAlready,
+  ledTo,
+  type RecordSetSeen,
+} from '../../domain/zone/dns/environment-records.ts';
+import { forgottenAfterSeconds, namesTo, planPromotion } from '../../domain/zone/operations/promote.ts';
 import { activeZone } from './zone-fixtures.ts';
 
 const ENVIRONMENT = 'prod.example.com';

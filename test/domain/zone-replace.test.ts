@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { planLabels } from '../../domain/zone/label.ts';
-import { withMade, type ZoneManifest } from '../../domain/zone/manifest.ts';
-import { planReplace, type ReplaceRequest } from '../../domain/zone/replace.ts';
-import { workerMoves } from '../../domain/zone/update.ts';
+import { planLabels } from '../../domain/zone/operations/label.ts';
+import { withMade, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { planReplace, type ReplaceRequest } from '../../domain/zone/operations/replace.ts';
+import { workerMoves } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 

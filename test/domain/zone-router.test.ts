@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { unitsOf } from '../../agents/join/units.ts';
-import { machineConfig } from '../../domain/zone/configuration.ts';
-import { layOut } from '../../domain/zone/layout.ts';
+import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
+import { layOut } from '../../domain/zone/layout/layout.ts';
 import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 const EVERY = { router: 'every-node' } as const;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { skewOf } from '../../domain/zone/skew.ts';
+import { skewOf } from '../../domain/zone/state/version-skew.ts';
 
 const cases: readonly [string, 'director' | 'worker' | 'border', Record<string, string>, RegExp?][] = [
   ['an API server goes on by one', 'director', { 'director-0': '1.35', 'worker-0': '1.33' }],

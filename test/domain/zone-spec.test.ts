@@ -6,9 +6,9 @@ import { after, before, test } from 'node:test';
 import { parse as parseYaml, stringify } from 'yaml';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { ec2Principal, partitionOf } from '../../domain/partitions.ts';
-import { zoneDomain, zoneName, zoneSpecSchema } from '../../domain/zone/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { ec2Principal, partitionOf } from '../../domain/aws/partitions.ts';
+import { zoneDomain, zoneName, zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 
 const root = join(import.meta.dirname, '../..');
 const example = parseYaml(await readFile(join(root, 'examples/zone.yaml'), 'utf8')) as Record<string, never>;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Dns } from '../../domain/dns.ts';
+import type { Dns } from '../../domain/network/dns.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { stillLed, unseenText } from '../../domain/zone/still-led.ts';
+import { stillLed, unseenText } from '../../domain/zone/dns/live-records.ts';
 import { activeZone, zoneFacts } from './zone-fixtures.ts';
 
 const { environmentHostedZoneId: _, ...facts } = zoneFacts();

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { planLabels } from '../../domain/zone/label.ts';
-import { withMade, type ZoneManifest } from '../../domain/zone/manifest.ts';
-import { groupsIn } from '../../domain/zone/node-labels.ts';
-import type { ZoneSpecInput } from '../../domain/zone/spec.ts';
-import { planUpdate, updateOutline } from '../../domain/zone/update.ts';
+import { planLabels } from '../../domain/zone/operations/label.ts';
+import { withMade, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { groupsIn } from '../../domain/zone/spec/node-labels.ts';
+import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
+import { planUpdate, updateOutline } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneSpec } from './zone-fixtures.ts';
-import { ruleChanges } from '../../domain/zone/amend.ts';
-import { groundOf } from '../../domain/services/ground.ts';
+import { ruleChanges } from '../../domain/zone/operations/amend.ts';
+import { groundOf } from '../../domain/services/plan/zone-state.ts';
 
 const medium = (count: number) => ({ instanceType: 't3.medium', count });
 const large = (count: number) => ({ instanceType: 'm6i.large', count });

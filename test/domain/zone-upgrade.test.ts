@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterProblems } from '../../domain/cluster.ts';
-import { clusterMade, mustBeRecreatable } from '../../domain/zone/cluster-made.ts';
-import type { RecordedService } from '../../domain/services/record.ts';
-import type { RecordSetSeen } from '../../domain/zone/leading-records.ts';
-import { lastingOf } from '../../domain/zone/readiness.ts';
+import { clusterMade, mustBeRecreatable } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import type { RecordedService } from '../../domain/services/state/record.ts';
+import type { RecordSetSeen } from '../../domain/zone/dns/environment-records.ts';
+import { lastingOf } from '../../domain/zone/kubernetes/readiness.ts';
 import { planUpgrade } from '../../domain/upgrade.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { recordedService } from './recorded-service.ts';

@@ -1,9 +1,9 @@
 /** Which versions of Kubernetes a zone can have. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { zoneManifestSchema } from '../../domain/zone/manifest.ts';
-import { zoneSpecSchema } from '../../domain/zone/spec.ts';
-import { planUpdate } from '../../domain/zone/update.ts';
+import { zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
+import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
+import { planUpdate } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone, zoneSpec } from './zone-fixtures.ts';
 

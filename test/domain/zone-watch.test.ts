@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
-import { judge, stillOff } from '../../domain/zone/watch.ts';
-import { NO_MACHINE, troubled, type MachineOff } from '../../domain/zone/witnesses.ts';
+import { judge, stillOff } from '../../domain/zone/operations/watch.ts';
+import { NO_MACHINE, troubled, type MachineOff } from '../../domain/zone/state/witnesses.ts';
 
 const NOW = Date.parse('2026-01-02T12:00:00Z');
 const before = (ms: number) => new Date(NOW - ms).toISOString();

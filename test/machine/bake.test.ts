@@ -21,7 +21,7 @@ import { after, before, test } from 'node:test';
 import { parse } from 'yaml';
 import { packRecipe, type PackedRecipe } from '../../clients/recipes/pack.ts';
 import { uploadRecipe } from '../../clients/recipes/upload.ts';
-import { bakeLogKey, bakeResultKey, bootTestResultKey } from '../../domain/archive.ts';
+import { bakeLogKey, bakeResultKey, bootTestResultKey } from '../../domain/image/archive.ts';
 import { bakeResultSchema, bootTestResultSchema } from '../../domain/image/bake.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';

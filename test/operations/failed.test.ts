@@ -2,21 +2,22 @@
  * Operations that fail or are aborted leave nothing, whatever happens late; and what others planted under their tags is
  * neither adopted nor deleted. All run side by side, under a worker that runs each activity, so each undo, twice.
  */
+import assert from 'node:assert/strict';
+import { after, before, suite, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   CreateSubnetCommand,
   CreateVpcCommand,
   DeleteSubnetCommand,
   DeleteVpcCommand,
   EC2Client,
+  type ResourceType,
+  type TagSpecification,
 } from '@aws-sdk/client-ec2';
-import type { ResourceType, TagSpecification } from '@aws-sdk/client-ec2';
 import type { WorkflowHandle } from '@temporalio/client';
-import assert from 'node:assert/strict';
-import { after, before, suite, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { FaultInput } from '../../sandbox/aws/faults.ts';
-import { MAY_STAY } from './harness/end-state.ts';
+import type { FaultInput } from '../../sandbox/aws/proxy/faults.ts';
 import { drawPoints, seed } from '../sampling.ts';
+import { MAY_STAY } from './harness/end-state.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { failingBake, smallBake, zoneImage } from './harness/recipes.ts';
 import { restore } from './harness/restore.ts';

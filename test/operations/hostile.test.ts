@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import type { InventoryItem } from '../../sandbox/aws/inventory.ts';
+import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
 import { front, good, PERSON, root, run } from '../system/person.ts';
 import { onlyIfSampled, sample } from '../sampling.ts';
 import { answerQuestions } from './harness/asked.ts';

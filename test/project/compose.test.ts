@@ -11,7 +11,7 @@ import { buildProgram } from '../../clients/cli/program.ts';
 import { slackSettings } from '../../clients/slack/settings.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { QUEUES } from '../../domain/queues.ts';
-import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { releaseIndex } from '../../sandbox/addresses.ts';
 import { prepare } from '../../sandbox/prepare.ts';
 import { readState } from '../../sandbox/state.ts';

@@ -10,7 +10,7 @@ const OWN =
 
 test('no operation reaches behind the frame', () => {
   const files = globSync('workflows/**/*.ts', { cwd: root }).filter(
-    (file) => !file.startsWith('workflows/frame/'),
+    (file) => !file.startsWith('workflows/runtime/'),
   );
   assert.ok(files.length > 20);
   const reaching = files.filter((file) => OWN.test(readFileSync(join(root, file), 'utf8')));

@@ -44,7 +44,7 @@ const typeImportOf = (from: string): string =>
 const VIOLATIONS: ReadonlyArray<readonly [file: string, imports: string, reason: RegExp]> = [
   ['domain/bad.ts', 'node:fs', /no Node/],
   ['domain/bad.ts', '@temporalio/common', /pure libraries/],
-  ['domain/zone/bad.ts', '../../activities/effects/vpc.ts', /Imports point one way/],
+  ['domain/zone/bad.ts', '../../activities/network/vpc-handlers.ts', /Imports point one way/],
   ['domain/bad.ts', '../bin/installation.ts', /Imports point one way/],
   ['workflows/bad.ts', '../bin/installation.ts', /Imports point one way/],
   ['machine/bad.ts', 'node:os', /no Node/],

@@ -26,7 +26,7 @@ export const TOY_OPERATION: readonly Edit[] = [
   {
     path: 'workflows/zone/greet-zone.ts',
     text: `import { operations } from '../../domain/operations.ts';
-import { runOperation } from '../frame/run-operation.ts';
+import { runOperation } from '../runtime/run-operation.ts';
 
 export const greetZone = (raw: unknown): Promise<{ readonly said: string }> =>
   runOperation(operations.GreetZone, raw, (_operation, { greeting, zone }) =>
@@ -65,7 +65,7 @@ export async function prepareGreetZone(
 `,
   },
   {
-    path: 'clients/cli/zone.ts',
+    path: 'clients/cli/zone/commands.ts',
     after:
       "  const zone = program.command('zone').description('zones: plan, create, look, enter, destroy');\n",
     text: `

@@ -2,7 +2,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { NoSuchKey, NotFound, S3Client } from '@aws-sdk/client-s3';
-import type { Clients } from '../../activities/cloud/clients.ts';
+import type { Clients } from '../../activities/cloud/aws/clients.ts';
 
 export interface MemoryObject {
   readonly text: string;

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { withOldChangeFields } from '../../clients/terminal/deprecated-fields.ts';
 import { type PlanMeans, planners } from '../../domain/planners.ts';
-import { groundOf } from '../../domain/services/ground.ts';
-import { rollOptionsSchema } from '../../domain/services/roll.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { activeZone } from '../decisions/zones.ts';
 
 /** Computed by the code of 0.2.0 from the same zone and service. */

@@ -11,14 +11,14 @@ import { environmentRecordSchema } from '../../domain/environment.ts';
 import { backupClaimSchema, proofRecordSchema, snapshotRecordSchema } from '../../domain/etcd/backup.ts';
 import { retentionRecordSchema } from '../../domain/etcd/retention-record.ts';
 import { invitationSchema } from '../../domain/hosts.ts';
-import { holdingSchema } from '../../domain/keeper/leases.ts';
+import { holdingSchema } from '../../domain/lock/leases.ts';
 import { machineCertificatesSchema, machineConfigSchema } from '../../domain/machine-config.ts';
 import { keptScheduleSchema } from '../../domain/schedules.ts';
-import { servicesRecordSchema } from '../../domain/services/record.ts';
-import { revisionsSchema } from '../../domain/services/revisions.ts';
-import { storedSecretSchema } from '../../domain/services/secret-versions.ts';
-import { zoneManifestSchema } from '../../domain/zone/manifest.ts';
-import { keptWatchSchema } from '../../domain/zone/watch.ts';
+import { servicesRecordSchema } from '../../domain/services/state/record.ts';
+import { revisionsSchema } from '../../domain/services/state/revisions.ts';
+import { storedSecretSchema } from '../../domain/services/state/secret-versions.ts';
+import { zoneManifestSchema } from '../../domain/zone/state/manifest.ts';
+import { keptWatchSchema } from '../../domain/zone/operations/watch.ts';
 
 /** By the name of the format: the paths of its samples, and its schema. */
 export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.ZodType]>> = {

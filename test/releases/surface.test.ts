@@ -8,7 +8,7 @@ import { readServices } from '../../clients/services/read-services.ts';
 import { readYamlFile } from '../../clients/yaml-file.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { currentInput } from '../../domain/operations/deprecated-inputs.ts';
-import { parse } from '../../domain/parse.ts';
+import { parse } from '../../domain/input/parse.ts';
 import { RELEASE } from '../../domain/release.ts';
 import { FILE_SCHEMAS } from '../../schema/schemas.ts';
 import { freshPerson } from '../cli/cli.ts';

@@ -1,7 +1,7 @@
 /** Keepers of zones: one that leaves its line to the next run, and one whose holder was lost. */
 import { WorkflowContinuedAsNewError } from '@temporalio/client';
 import assert from 'node:assert/strict';
-import { keeperId } from '../../domain/keeper/leases.ts';
+import { keeperId } from '../../domain/lock/leases.ts';
 import { KeeperStage } from '../workflows/keeper-stage.ts';
 import { recordHistory } from './histories.ts';
 

@@ -1,7 +1,7 @@
 /** Operations on services, in a zone without machines: they need nothing else of it. */
-import { parse } from '../../domain/parse.ts';
-import { rollOptionsSchema } from '../../domain/services/roll.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { HollowZone } from '../services/hollow-zone.ts';
 import { Laboratory } from '../services/laboratory.ts';
 import { recordHistory } from './histories.ts';

@@ -1,6 +1,6 @@
 /** A changed toy operation: the same steps begun in another order, which no open history may meet. */
-import { runOperation } from '../../workflows/frame/run-operation.ts';
-import { applyPlan } from '../../workflows/frame/steps.ts';
+import { runOperation } from '../../workflows/runtime/run-operation.ts';
+import { applyPlan } from '../../workflows/runtime/steps.ts';
 import { toyRow } from '../workflows/toys-row.ts';
 import { toyPlan } from '../workflows/toys.ts';
 

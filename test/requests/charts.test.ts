@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { readResources } from '../../clients/zones/initial-resources.ts';
-import { parse } from '../../domain/parse.ts';
-import { resourcesSchema } from '../../domain/zone/initial-resources.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { resourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { obtain } from '../../toolchain/index.ts';
 
 async function rendered(source: object, kubernetesVersion = '1.36.3') {

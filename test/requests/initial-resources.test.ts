@@ -10,9 +10,9 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { plannedResources, readResources } from '../../clients/zones/initial-resources.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { resourcesSchema, type RenderedResources } from '../../domain/zone/initial-resources.ts';
-import { planZone } from '../../domain/zone/plan.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { resourcesSchema, type RenderedResources } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { planZone } from '../../domain/zone/operations/create.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 

@@ -13,9 +13,9 @@ import {
 } from '../../clients/requests/rolling-service-update.ts';
 import type { Sources } from '../../clients/requests/sources.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { emptyRecord, servicesRecordKey } from '../../domain/services/record.ts';
-import { revisionsKey } from '../../domain/services/revisions.ts';
-import { manifestKey } from '../../domain/zone/manifest.ts';
+import { emptyRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
+import { revisionsKey } from '../../domain/services/state/revisions.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { recordedService } from '../domain/recorded-service.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';

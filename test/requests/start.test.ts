@@ -6,11 +6,11 @@ import type { Client, WorkflowHandle } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
 import { describeWorkflow } from '../../clients/operations/describe.ts';
 import { operationRequest } from '../../clients/requests/request.ts';
-import { startOnce } from '../../clients/slack/wishes.ts';
+import { startOnce } from '../../clients/slack/start-requests.ts';
 import { startFields } from '../../clients/requests/start-options.ts';
 import { putSchedule } from '../../clients/schedules/put-schedule.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
-import { parse } from '../../domain/parse.ts';
+import { parse } from '../../domain/input/parse.ts';
 import { Frame } from '../workflows/frame.ts';
 
 let frame: Frame;

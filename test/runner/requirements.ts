@@ -1,7 +1,7 @@
 /** What test files need from the computer: root, and tools. */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { prefetchRecipeTools } from '../../clients/cli/tools.ts';
+import { prefetchRecipeTools } from '../../clients/cli/shared/tools.ts';
 import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import {
   obtainAll,

@@ -5,8 +5,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import type { Call } from '../../sandbox/aws/call.ts';
-import { isObject, type XmlDocument, type XmlObject, type XmlValue } from '../../sandbox/aws/xml.ts';
+import type { Call } from '../../sandbox/aws/proxy/call.ts';
+import { isObject, type XmlDocument, type XmlObject, type XmlValue } from '../../sandbox/aws/proxy/xml.ts';
 import { obtain } from '../../toolchain/index.ts';
 
 interface Member {

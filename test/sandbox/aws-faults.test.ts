@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { networkInterfaces } from 'node:os';
-import { afterEach, before, after, test } from 'node:test';
+import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   CreateVpcCommand,
@@ -18,10 +18,9 @@ import {
 } from '@aws-sdk/client-kms';
 import { CreateHostedZoneCommand, GetHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
-import type { LoggedCall } from '../../sandbox/aws/call-log.ts';
-import type { InventoryItem } from '../../sandbox/aws/inventory.ts';
-import { ADMIN, clientSettings, refusal, startFront, until } from './aws-front.ts';
-import type { TestFront } from './aws-front.ts';
+import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
+import type { InventoryItem } from '../../sandbox/aws/proxy/inventory.ts';
+import { ADMIN, clientSettings, refusal, startFront, until, type TestFront } from './aws-front.ts';
 
 const Bucket = 'zone-store';
 let front: TestFront;

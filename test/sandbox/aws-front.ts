@@ -1,7 +1,6 @@
 /** The front in this process, before a real emulator and a real S3 server; only network and machines are in memory. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import type { ChildProcess } from 'node:child_process';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -14,12 +13,10 @@ import { Route53Client } from '@aws-sdk/client-route-53';
 import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
 import { freePort } from '../../clients/access/free-port.ts';
-import type { FaultInput, Faults } from '../../sandbox/aws/faults.ts';
-import type { Rule } from '../../sandbox/aws/call.ts';
-import { openFront } from '../../sandbox/aws/open-front.ts';
-import type { OpenFront } from '../../sandbox/aws/open-front.ts';
-import { PROFILES } from '../../sandbox/aws/profiles.ts';
-import type { Profile, Quotas } from '../../sandbox/aws/profiles.ts';
+import type { Rule } from '../../sandbox/aws/proxy/call.ts';
+import type { FaultInput, Faults } from '../../sandbox/aws/proxy/faults.ts';
+import { openFront, type OpenFront } from '../../sandbox/aws/proxy/open.ts';
+import { PROFILES, type Profile, type Quotas } from '../../sandbox/aws/proxy/profiles.ts';
 import type { ExitReason, Machines, MachineSpec } from '../../sandbox/machines/model.ts';
 import type { Network, NetworkModel } from '../../sandbox/network/model.ts';
 import { obtain } from '../../toolchain/index.ts';

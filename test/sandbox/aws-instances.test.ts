@@ -25,11 +25,12 @@ import {
   StartInstancesCommand,
   StopInstancesCommand,
   TerminateInstancesCommand,
+  type Instance,
+  type RunInstancesCommandInput,
+  type TagSpecification,
 } from '@aws-sdk/client-ec2';
-import type { Instance, RunInstancesCommandInput, TagSpecification } from '@aws-sdk/client-ec2';
-import type { LoggedCall } from '../../sandbox/aws/call-log.ts';
-import { refusal, startFront, until } from './aws-front.ts';
-import type { TestFront } from './aws-front.ts';
+import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
+import { refusal, startFront, until, type TestFront } from './aws-front.ts';
 
 let front: TestFront;
 let SubnetId: string;

@@ -21,8 +21,8 @@ import {
   SimulatePrincipalPolicyCommand,
 } from '@aws-sdk/client-iam';
 import { AssumeRoleCommand } from '@aws-sdk/client-sts';
-import { boundaryArn } from '../../domain/account-names.ts';
-import { workerPolicy } from '../../domain/worker-policies.ts';
+import { boundaryArn } from '../../domain/aws/account-names.ts';
+import { workerPolicy } from '../../domain/iam/worker-policies.ts';
 import {
   ACCOUNT,
   clientSettings,

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { evaluate } from '../../sandbox/aws/policy.ts';
-import type { PolicyStatement, Verdict } from '../../sandbox/aws/policy.ts';
+import { evaluate, type PolicyStatement, type Verdict } from '../../sandbox/aws/iam/policy.ts';
 
 const bucket = 'arn:aws:s3:::store';
 const userId = 'AROAEXAMPLE:i-0123456789abcdef0';

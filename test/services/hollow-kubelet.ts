@@ -2,9 +2,9 @@
 import type { V1Pod } from '@kubernetes/client-node';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
-import { orNoObject } from '../../activities/cloud/kubernetes-errors.ts';
-import { connectKubernetes, type KubernetesAccess } from '../../activities/cloud/kubernetes.ts';
-import { repeated } from '../../activities/services/changes.ts';
+import { orNoObject } from '../../activities/cloud/kubernetes/errors.ts';
+import { connectKubernetes, type KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
+import { repeated } from '../../activities/service/watch-changes.ts';
 import type { KubernetesApi } from '../../agents/host/kubernetes.ts';
 
 /** From when a pod is bound to its node until its containers are ready. */

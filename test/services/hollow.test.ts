@@ -1,17 +1,17 @@
 /** Rolls among real controllers, scheduler, agents and HAProxy, while requests come in. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { parse } from '../../domain/parse.ts';
-import { rollOptionsSchema } from '../../domain/services/roll.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startLoad } from '../../sandbox/load/load.ts';
-import type { RollResult } from '../../workflows/services/roll.ts';
+import type { RollResult } from '../../workflows/service/roll.ts';
 import { HollowZone } from './hollow-zone.ts';
 import { Laboratory } from './laboratory.ts';
-import { withDiscovery } from '../../activities/cloud/discovery.ts';
-import { connectKubernetes } from '../../activities/cloud/kubernetes.ts';
-import { place } from '../../activities/cloud/placements.ts';
-import { keepHostGroups } from '../../activities/services/host-groups.ts';
+import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
+import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { place } from '../../activities/cloud/kubernetes/placements.ts';
+import { keepHostGroups } from '../../activities/service/host-groups.ts';
 import { until } from '../system/until.ts';
 
 const PORT = 8080;

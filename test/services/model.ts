@@ -6,8 +6,12 @@ import type { V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import type { Etcd3 } from 'etcd3';
 import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
-import { openEtcd } from '../../activities/cloud/etcd.ts';
-import { connectKubernetes, getPath, type KubernetesAccess } from '../../activities/cloud/kubernetes.ts';
+import { openEtcd } from '../../activities/cloud/etcd/client.ts';
+import {
+  connectKubernetes,
+  getPath,
+  type KubernetesAccess,
+} from '../../activities/cloud/kubernetes/client.ts';
 import { serviceKeys } from '../../domain/discovery/layout.ts';
 import {
   definitionSchema,
@@ -16,7 +20,7 @@ import {
   WITHDRAWN_ANNOTATION,
 } from '../../domain/discovery/values.ts';
 import { isSame } from '../../domain/same.ts';
-import { NAMESPACE } from '../../domain/services/objects.ts';
+import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { startControlPlane, type ControlPlane } from '../activities/control-plane.ts';
 import { someWorkers } from '../domain/workers.ts';
 import type { TestZone } from './laboratory.ts';

@@ -1,15 +1,14 @@
 /** Rolls in a model of a zone: whatever happens to them, no request could have been lost. */
-import type { WorkflowHandle } from '@temporalio/client';
-import { WorkflowFailedError } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
+import { WorkflowFailedError, type WorkflowHandle } from '@temporalio/client';
 import type { Explanation, Progress } from '../../domain/explain.ts';
-import { parse } from '../../domain/parse.ts';
-import { credentialsOf } from '../../domain/services/record.ts';
-import { rollOptionsSchema } from '../../domain/services/roll.ts';
-import { servicesSchema } from '../../domain/services/spec.ts';
-import type { ApplyServicesResult } from '../../workflows/services/apply-services.ts';
-import type { RollResult } from '../../workflows/services/roll.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
+import { servicesSchema } from '../../domain/services/spec/spec.ts';
+import { credentialsOf } from '../../domain/services/state/record.ts';
+import type { ApplyServicesResult } from '../../workflows/service/apply-services.ts';
+import type { RollResult } from '../../workflows/service/roll.ts';
 import { isExhaustive, sampled } from '../sampling.ts';
 import { Laboratory } from './laboratory.ts';
 import { ModelZone } from './model.ts';

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { after, test } from 'node:test';
 import { parse, parseDocument } from 'yaml';
-import { adminArn } from '../../sandbox/aws/identity.ts';
+import { adminArn } from '../../sandbox/aws/iam/identity.ts';
 import { takeDown } from '../../sandbox/down.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { SERVERS } from '../../sandbox/services.ts';

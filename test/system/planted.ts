@@ -1,6 +1,6 @@
 /** Something that bears the tags of a zone though no operation made it, as one that is forgotten leaves it. */
 import { CreateVpcCommand } from '@aws-sdk/client-ec2';
-import { tagList } from '../../activities/cloud/tags.ts';
+import { tagList } from '../../activities/cloud/aws/tags.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { ownerTags } from '../../domain/resources/resource.ts';
 

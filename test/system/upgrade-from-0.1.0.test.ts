@@ -10,7 +10,7 @@ import type { OldOperation } from '../../clients/requests/migrate-zone.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { type LoadReport, startLoad } from '../../sandbox/load/load.ts';
-import type { MigrateZoneResult } from '../../workflows/node/migrate-zone.ts';
+import type { MigrateZoneResult } from '../../workflows/zone/migrate-zone.ts';
 import { assertRequests } from '../request-loss.ts';
 import { isReady, kubectl, type Machine, machinesOf, nodes, powerCut } from './machines.ts';
 import { openRelease } from './old-release.ts';

@@ -11,7 +11,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import type { WorkerVersion } from '../../connections/deployments.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
-import type { Watched } from '../../domain/zone/watch.ts';
+import type { Watched } from '../../domain/zone/operations/watch.ts';
 import { type LoadReport, startLoad } from '../../sandbox/load/load.ts';
 import { assertRequests } from '../request-loss.ts';
 import { isReady, kubectl, type Machine, machinesOf, nodes, powerCut } from './machines.ts';

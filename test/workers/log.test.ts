@@ -4,7 +4,7 @@ import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
-import { asActivity } from '../../activities/frame/failures.ts';
+import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { sayEntry, withStep } from '../../workers/log.ts';
 

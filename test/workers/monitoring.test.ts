@@ -9,7 +9,7 @@ import { Exporter, serveMetrics } from '../../clients/metrics/exporter.ts';
 import { listOperations } from '../../clients/operations/operations.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { QUEUES } from '../../domain/queues.ts';
-import { manifestKey } from '../../domain/zone/manifest.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
 import { zonewright } from '../cli/cli.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { eventually } from '../workflows/frame.ts';

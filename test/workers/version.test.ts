@@ -16,7 +16,7 @@ import { startWorkflow } from '../../clients/requests/start.ts';
 import { canBeQueried, isPolled } from '../../connections/pollers.ts';
 import { deleteOldVersions } from '../../connections/version-changes.ts';
 import { QUEUES } from '../../domain/queues.ts';
-import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { deploymentOptions, introduce, shallLead, versionOf } from '../../workers/version.ts';
 import { freshPerson, useTemporal, zonewright, type CliResult } from '../cli/cli.ts';

@@ -8,10 +8,10 @@ import {
   RetryState,
   TimeoutType,
 } from '@temporalio/common';
-import { reasonOf } from '../../domain/reasons/failure.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { failureType, gaveUpAfter } from '../../workflows/frame/failure-types.ts';
+import { failureType, gaveUpAfter } from '../../workflows/runtime/failure-types.ts';
 
 const activity = (cause: Error, state: RetryState = RetryState.TIMEOUT) =>
   new ActivityFailure('Activity task failed', 'vpc.create', '1', state, 'worker', cause);

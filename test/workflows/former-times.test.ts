@@ -6,8 +6,8 @@ import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { formerTimes } from '../../activities/acts/former.ts';
-import { operationFolder } from '../../domain/kept-text.ts';
+import { formerTimes } from '../../activities/lock/temporal-namespace.ts';
+import { operationFolder } from '../../domain/store/operation-text.ts';
 import { KeeperStage, openStore, type Store } from './keeper-stage.ts';
 
 suite('a zone whose Temporal', () => {

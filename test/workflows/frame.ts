@@ -1,15 +1,20 @@
-import { Context } from '@temporalio/activity';
-import { ApplicationFailure, WorkflowFailedError, WorkflowUpdateFailedError } from '@temporalio/client';
-import type { ConnectionPlugin, WorkflowHandle } from '@temporalio/client';
-import { TestWorkflowEnvironment } from '@temporalio/testing';
-import { DefaultLogger, makeTelemetryFilterString, Runtime, Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { existsSync, rmSync } from 'node:fs';
+import { Context } from '@temporalio/activity';
+import {
+  ApplicationFailure,
+  WorkflowFailedError,
+  WorkflowUpdateFailedError,
+  type ConnectionPlugin,
+  type WorkflowHandle,
+} from '@temporalio/client';
+import { TestWorkflowEnvironment } from '@temporalio/testing';
+import { DefaultLogger, makeTelemetryFilterString, Runtime, Worker } from '@temporalio/worker';
 import { CALLS } from '../../connections/temporal.ts';
 import { DAY } from '../../domain/durations.ts';
 import type { Explanation, Progress, StepView } from '../../domain/explain.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
-import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
 import { kinds } from '../../domain/resources/index.ts';
 import { obtain } from '../../toolchain/index.ts';
 import { QUERY_GUARD } from '../../workers/bundle.ts';

@@ -4,9 +4,9 @@ import { randomUUID } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Explanation } from '../../domain/explain.ts';
-import { keeperId, type AdmissionRequest } from '../../domain/keeper/leases.ts';
-import { KEEPER_MESSAGES, type Release, type Standing } from '../../domain/keeper/messages.ts';
-import { firstRunOf, operationIdOf } from '../../domain/operation-id.ts';
+import { keeperId, type AdmissionRequest } from '../../domain/lock/leases.ts';
+import { KEEPER_MESSAGES, type Release, type Standing } from '../../domain/lock/messages.ts';
+import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
 import { KeeperStage, QUIET_MS } from './keeper-stage.ts';
 
 suite('the keeper of a zone', () => {

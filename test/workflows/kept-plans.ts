@@ -1,9 +1,9 @@
 /** The activities that make and keep plans, with a zone store in memory. */
-import { planActs } from '../../activities/acts/plans.ts';
-import type { PageWrite } from '../../activities/acts/store.ts';
-import type { PlanStore } from '../../activities/cloud/stored-plan.ts';
-import { planLooks } from '../../activities/looks/plans.ts';
-import { pageKey } from '../../domain/kept-text.ts';
+import { planActs } from '../../activities/operation/plan-mutations.ts';
+import type { PageWrite } from '../../activities/store/store-mutations.ts';
+import type { PlanStore } from '../../activities/cloud/store/plans.ts';
+import { planLooks } from '../../activities/operation/plan-queries.ts';
+import { pageKey } from '../../domain/store/operation-text.ts';
 import type { PlanMeans } from '../../domain/planners.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { scheduleAct, scheduleLook } from '../../workflows/frame/activities.ts';
+import { scheduleAct, scheduleLook } from '../../workflows/runtime/activities.ts';
 
 test('an act without a lease, and an act that is scheduled as a look, do not compile', () => {
   const pod = { name: 'health' };

@@ -1,7 +1,7 @@
 /** What an operation says of its end is what is there: some of it may stay for good before all is done. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { livesOf, withGivenUp } from '../../activities/acts/lives.ts';
+import { livesOf, withGivenUp } from '../../activities/lock/operation-liveness.ts';
 import { control, explained, failureOf, Frame, progress, refusal, type Run } from './frame.ts';
 
 let frame: Frame;

@@ -4,7 +4,7 @@ import { after, before, test } from 'node:test';
 import { LONGEST_MS } from '../../domain/durations.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { keptScheduleSchema, scheduleOptions } from '../../domain/schedules.ts';
-import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { asked, control, eventually, explain, failureOf, Frame, untilStep, type Run } from './frame.ts';
 
 const TASK_FAILED = 9;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { Explanation } from '../../domain/explain.ts';
-import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { asked, control, explain, explained, failureOf, Frame, progress, tookMs } from './frame.ts';
 
 const HOUR = 3_600_000;

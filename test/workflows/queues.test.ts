@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { QUEUES } from '../../domain/queues.ts';
 import { kinds, PKI_KINDS, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
-import { queueOf } from '../../workflows/frame/queues.ts';
+import { queueOf } from '../../workflows/runtime/queues.ts';
 
 test('each kind is placed where what it may touch can be reached', () => {
   for (const kind of PKI_KINDS) assert.equal(queueOf(kind, 'zone03'), QUEUES.pki);

@@ -1,7 +1,7 @@
 import { ApplicationFailure, Context } from '@temporalio/activity';
-import type { EffectInput } from '../../activities/frame/effect-types.ts';
-import type { PageWrite } from '../../activities/acts/store.ts';
-import { pageKey, type PageName } from '../../domain/kept-text.ts';
+import type { EffectInput } from '../../activities/runtime/handler-types.ts';
+import type { PageWrite } from '../../activities/store/store-mutations.ts';
+import { pageKey, type PageName } from '../../domain/store/operation-text.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 
 /** What a call shall do instead of succeeding. */

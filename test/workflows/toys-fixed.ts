@@ -1,6 +1,6 @@
 /** The code that is deployed after the bug of `ToyBroken` was found. */
-import { runOperation } from '../../workflows/frame/run-operation.ts';
-import { applyPlan } from '../../workflows/frame/steps.ts';
+import { runOperation } from '../../workflows/runtime/run-operation.ts';
+import { applyPlan } from '../../workflows/runtime/steps.ts';
 import { toyRow } from './toys-row.ts';
 import { toyPlan } from './toys.ts';
 

@@ -2,12 +2,12 @@
 import { scheduleActivity } from '@temporalio/workflow';
 import { z } from 'zod';
 import { operationInput } from '../../domain/operations/row.ts';
-import { approve } from '../../workflows/frame/approval.ts';
-import { runOperation } from '../../workflows/frame/run-operation.ts';
-import { LOOK } from '../../workflows/frame/retries.ts';
+import { approve } from '../../workflows/runtime/approval.ts';
+import { runOperation } from '../../workflows/runtime/run-operation.ts';
+import { LOOK } from '../../workflows/runtime/retries.ts';
 import { toyRowOf } from './toys-row.ts';
 
-export { zoneKeeper as ZoneKeeper } from '../../workflows/keeper/zone-keeper.ts';
+export { zoneKeeper as ZoneKeeper } from '../../workflows/lock/zone-keeper.ts';
 
 const input = operationInput.extend({ zone: z.string(), service: z.string().optional() });
 const row = { ...toyRowOf(input), conflicts: 'services' as const };

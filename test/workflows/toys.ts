@@ -2,12 +2,12 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import { operations } from '../../domain/operations.ts';
 import { output, type PlannedStep } from '../../domain/plan.ts';
-import { approve } from '../../workflows/frame/approval.ts';
-import type { Operation, WaitOptions } from '../../workflows/frame/operation.ts';
-import { planned } from '../../workflows/frame/plan.ts';
-import { runOperation } from '../../workflows/frame/run-operation.ts';
-import { goOn } from '../../workflows/frame/runs.ts';
-import { applyPlan } from '../../workflows/frame/steps.ts';
+import { approve } from '../../workflows/runtime/approval.ts';
+import type { Operation, WaitOptions } from '../../workflows/runtime/operation.ts';
+import { planned } from '../../workflows/runtime/plan.ts';
+import { runOperation } from '../../workflows/runtime/run-operation.ts';
+import { goOn } from '../../workflows/runtime/continue-as-new.ts';
+import { applyPlan } from '../../workflows/runtime/steps.ts';
 import { toyRow, toyRowOf, type ToyInput } from './toys-row.ts';
 
 const toy = { name: 'toy' };

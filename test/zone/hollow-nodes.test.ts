@@ -14,7 +14,7 @@ import { front, good, run, until } from '../system/person.ts';
 import { runFleet } from './hollow/fleet.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
-import { MANY } from '../../sandbox/aws/profiles.ts';
+import { MANY } from '../../sandbox/aws/proxy/profiles.ts';
 import { isExhaustive } from '../sampling.ts';
 
 const WORKERS = Number(process.env['HOLLOW_NODES'] ?? (isExhaustive ? 500 : 40));

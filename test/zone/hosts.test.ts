@@ -16,7 +16,7 @@ import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { deleteObject, listObjects } from '../../connections/zone-store.ts';
-import { GROUP } from '../../domain/zone/node-labels.ts';
+import { GROUP } from '../../domain/zone/spec/node-labels.ts';
 import { entering, inside, kubectl, withEc2, type Machine } from '../system/machines.ts';
 import { front, good, run, until } from '../system/person.ts';
 import { textIn } from './history-text.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, before, suite, test } from 'node:test';
-import type { LogLine } from '../../domain/logs.ts';
+import type { LogLine } from '../../domain/logs/logs.ts';
 import { good, json, PERSON, root, run, until } from '../system/person.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 

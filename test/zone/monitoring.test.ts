@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { CERTIFICATE_LATE } from '../../domain/machines/monitoring.ts';
 import { freePort } from '../../clients/access/free-port.ts';
-import type { LogLine } from '../../domain/logs.ts';
+import type { LogLine } from '../../domain/logs/logs.ts';
 import { inside, machinesOf, type Machine } from '../system/machines.ts';
 import { good, json, until } from '../system/person.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { parse } from 'yaml';
-import { connect, type Clients } from '../../activities/cloud/clients.ts';
+import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { openAuthority } from '../../activities/pki/authority-store.ts';
 import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';

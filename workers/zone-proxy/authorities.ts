@@ -1,5 +1,5 @@
 import type { S3Client } from '@aws-sdk/client-s3';
-import { readObject } from '../../activities/cloud/objects.ts';
+import { readObject } from '../../activities/cloud/store/objects.ts';
 import { listFolders } from '../../connections/zone-store.ts';
 import type { Authorities } from './door.ts';
 

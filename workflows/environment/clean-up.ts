@@ -1,9 +1,9 @@
 import { sleep } from '@temporalio/workflow';
-import type { Left } from '../../activities/looks/sweep.ts';
-import { mayBeRemoved, OWN_KINDS, type CutOff } from '../../domain/cut-off.ts';
+import type { Left } from '../../activities/zone/sweep-queries.ts';
+import { mayBeRemoved, OWN_KINDS, type CutOff } from '../../domain/operations/terminated.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
-import type { Operation } from '../frame/operation.ts';
-import { runOperation } from '../frame/run-operation.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { runOperation } from '../runtime/run-operation.ts';
 
 /** More than these in one run would make its history long; the next run takes the others. */
 const MOST = 50;

@@ -8,11 +8,11 @@ import {
 import { uncomparedOf } from '../../domain/etcd/proof.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
 import { activeZone, prove } from './proof.ts';
-import type { Operation } from '../frame/operation.ts';
-import { runOperation } from '../frame/run-operation.ts';
-import { applyPlan } from '../frame/steps.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { runOperation } from '../runtime/run-operation.ts';
+import { applyPlan } from '../runtime/steps.ts';
 
 export interface EtcdBackupResult {
   readonly backup: string;

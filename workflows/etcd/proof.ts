@@ -2,8 +2,8 @@ import { MINUTE } from '../../domain/durations.ts';
 import { ApplicationFailure } from '@temporalio/workflow';
 import { backupFolder, type BackupOrigin, type ProofRecord } from '../../domain/etcd/backup.ts';
 import { differencesOf } from '../../domain/etcd/proof.ts';
-import { manifestKey } from '../../domain/zone/manifest.ts';
-import type { Operation } from '../frame/operation.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import type { Operation } from '../runtime/operation.ts';
 
 export interface ZoneBackup {
   readonly bucket: string;

@@ -2,7 +2,7 @@ import { ApplicationFailure } from '@temporalio/workflow';
 import type { ProofRecord } from '../../domain/etcd/backup.ts';
 import { operations } from '../../domain/operations.ts';
 import { prove } from './proof.ts';
-import { runOperation } from '../frame/run-operation.ts';
+import { runOperation } from '../runtime/run-operation.ts';
 
 /** Proves a backup again: what was whole once may have been damaged since. */
 export const proveBackup = (raw: unknown): Promise<ProofRecord> =>

@@ -1,9 +1,9 @@
 import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { manifestKey } from '../../domain/zone/manifest.ts';
-import { discoveryStep } from '../../domain/zone/machine-steps.ts';
-import type { Operation } from '../frame/operation.ts';
-import { partsOfSteps } from '../manifest/parts.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import { discoveryStep } from '../../domain/zone/steps/machine-steps.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { partsOfSteps } from '../manifest/resources.ts';
 import { recordedOf } from '../manifest/services.ts';
 import { catchUp } from '../manifest/catch-up.ts';
 

@@ -1,13 +1,13 @@
-import { bakeLogKey, bakeResultKey, bootTestResultKey, bakePrefix } from '../../domain/archive.ts';
+import { bakeLogKey, bakeResultKey, bootTestResultKey, bakePrefix } from '../../domain/image/archive.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { bakeId, type BakeResult } from '../../domain/image/bake.ts';
 import { BUILDER, IMAGE, TESTER, type BakePlan } from '../../domain/image/plan.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { mustRef, type Refs } from '../../domain/plan.ts';
-import type { Operation } from '../frame/operation.ts';
-import { planned } from '../frame/plan.ts';
-import { runOperation } from '../frame/run-operation.ts';
-import { applyPlan } from '../frame/steps.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { planned } from '../runtime/plan.ts';
+import { runOperation } from '../runtime/run-operation.ts';
+import { applyPlan } from '../runtime/steps.ts';
 
 /** A builder that is still at work after this long has hung. */
 const BUILD_GIVE_UP_MS = 240 * MINUTE;

@@ -1,6 +1,6 @@
-import type { InEtcd, Some } from '../../activities/acts/catch-up.ts';
+import type { InEtcd, Some } from '../../activities/zone/catch-up-mutations.ts';
 import { batchesOf } from '../../domain/batches.ts';
-import type { Operation } from '../frame/operation.ts';
+import type { Operation } from '../runtime/operation.ts';
 
 /** In one activity, so that it stays brief and small. */
 const AT_ONCE: Readonly<Record<InEtcd, number>> = {

@@ -2,11 +2,11 @@
 import { MINUTE } from '../../domain/durations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { mustRef, type Refs } from '../../domain/plan.ts';
-import type { JoinPlan } from '../../domain/zone/join.ts';
-import { instanceStep } from '../../domain/zone/machine-steps.ts';
-import type { Wave } from '../../domain/zone/waves.ts';
-import type { Operation } from '../frame/operation.ts';
-import { applyPlan, type Ledger } from '../frame/steps.ts';
+import type { JoinPlan } from '../../domain/zone/operations/join.ts';
+import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
+import type { Wave } from '../../domain/zone/operations/waves.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { applyPlan, type Ledger } from '../runtime/steps.ts';
 import { zoneParts } from './manifest.ts';
 
 /** Events that a run may have before it begins a wave. */

@@ -1,17 +1,17 @@
 import { patched } from '@temporalio/workflow';
 import type { InputOf } from '../../domain/operations.ts';
 import { dependenciesOf, type PlannedStep } from '../../domain/plan.ts';
-import type { Amendment } from '../../domain/zone/amend.ts';
+import type { Amendment } from '../../domain/zone/operations/amend.ts';
 import {
   manifestKey,
   type ManifestEntry,
   type Migrated,
   type ZoneState,
-} from '../../domain/zone/manifest.ts';
-import type { ZoneSpec } from '../../domain/zone/spec.ts';
-import type { FailedEnd, Operation } from '../frame/operation.ts';
-import { untilReady } from '../frame/readiness.ts';
-import { madeBefore, type Begun, type Ledger, type Made } from '../frame/steps.ts';
+} from '../../domain/zone/state/manifest.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import type { FailedEnd, Operation } from '../runtime/operation.ts';
+import { untilReady } from '../runtime/readiness.ts';
+import { madeBefore, type Begun, type Ledger, type Made } from '../runtime/steps.ts';
 
 export interface ManifestWriter extends Ledger {
   /** Writes the manifest before anything is made. */

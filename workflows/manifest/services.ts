@@ -1,6 +1,6 @@
 import { batchesOf } from '../../domain/batches.ts';
-import type { RecordedService } from '../../domain/services/record.ts';
-import type { Operation } from '../frame/operation.ts';
+import type { RecordedService } from '../../domain/services/state/record.ts';
+import type { Operation } from '../runtime/operation.ts';
 
 interface Place {
   readonly bucket: string;

@@ -5,18 +5,18 @@ import type { FailureType } from '../../domain/errors.ts';
 import { resolveOutputs, type PlannedStep, type Refs } from '../../domain/plan.ts';
 import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { amended } from '../../domain/zone/amend.ts';
-import { balancerStep } from '../../domain/zone/balancers.ts';
-import { withBorder, withoutBorder, withTarget } from '../../domain/zone/borders.ts';
-import { PUBLIC_NAMES } from '../../domain/zone/dns-steps.ts';
-import { ofMachine } from '../../domain/zone/machine-names.ts';
-import { instanceStep } from '../../domain/zone/machine-steps.ts';
-import type { ManifestEntry } from '../../domain/zone/manifest.ts';
-import type { Operation } from '../frame/operation.ts';
-import type { Ledger } from '../frame/steps.ts';
+import { amended } from '../../domain/zone/operations/amend.ts';
+import { balancerStep } from '../../domain/zone/steps/load-balancer-steps.ts';
+import { withBorder, withoutBorder, withTarget } from '../../domain/zone/steps/border-steps.ts';
+import { PUBLIC_NAMES } from '../../domain/zone/dns/dns-steps.ts';
+import { ofMachine } from '../../domain/zone/layout/machine-names.ts';
+import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
+import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import type { Operation } from '../runtime/operation.ts';
+import type { Ledger } from '../runtime/steps.ts';
 import { catchUp } from '../manifest/catch-up.ts';
 import { amendPart } from '../manifest/manifest.ts';
-import { partsOfSteps } from '../manifest/parts.ts';
+import { partsOfSteps } from '../manifest/resources.ts';
 
 export interface Border {
   readonly bucket: string;

@@ -1,11 +1,11 @@
-import type { Drain, Drained } from '../../activities/acts/nodes.ts';
-import { blockedKey, blockedText, type Blocked } from '../../domain/zone/drain.ts';
-import type { RemovePlan } from '../../domain/zone/remove.ts';
-import { failureType } from '../frame/failure-types.ts';
-import type { Operation } from '../frame/operation.ts';
-import { declined } from '../frame/questions.ts';
+import type { Drain, Drained } from '../../activities/node/drain-mutations.ts';
+import { blockedKey, blockedText, type Blocked } from '../../domain/zone/kubernetes/drain.ts';
+import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
+import { failureType } from '../runtime/failure-types.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { declined } from '../runtime/questions.ts';
 import { isAlive } from './machine.ts';
-import { askWhetherItGoes } from './or-terminate.ts';
+import { askWhetherItGoes } from './terminate-fallback.ts';
 
 type Known = Pick<Drained, 'ready' | 'blocked'>;
 type DrainedNode = RemovePlan & Known & { readonly uid: string };

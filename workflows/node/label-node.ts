@@ -1,11 +1,11 @@
 import { operations } from '../../domain/operations.ts';
-import { labelsText, labelStep, type LabelPlan } from '../../domain/zone/label.ts';
-import { approve } from '../frame/approval.ts';
-import { planned } from '../frame/plan.ts';
-import { runOperation } from '../frame/run-operation.ts';
-import { applyPlan, type Ledger } from '../frame/steps.ts';
+import { labelsText, labelStep, type LabelPlan } from '../../domain/zone/operations/label.ts';
+import { approve } from '../runtime/approval.ts';
+import { planned } from '../runtime/plan.ts';
+import { runOperation } from '../runtime/run-operation.ts';
+import { applyPlan, type Ledger } from '../runtime/steps.ts';
 import { zoneParts } from '../manifest/manifest.ts';
-import type { Operation } from '../frame/operation.ts';
+import type { Operation } from '../runtime/operation.ts';
 
 export interface LabelNodeResult {
   readonly zone: string;

@@ -1,8 +1,8 @@
 import { MINUTE } from '../../domain/durations.ts';
-import { drainSteps, type RemovePlan } from '../../domain/zone/remove.ts';
-import type { Operation } from '../frame/operation.ts';
-import { applyPlan } from '../frame/steps.ts';
-import { orTerminate } from './or-terminate.ts';
+import { drainSteps, type RemovePlan } from '../../domain/zone/operations/remove.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { applyPlan } from '../runtime/steps.ts';
+import { orTerminate } from './terminate-fallback.ts';
 
 type Machine = Pick<RemovePlan, 'instanceId' | 'machine'>;
 

@@ -1,13 +1,13 @@
 import { operations } from '../../domain/operations.ts';
 import { mustRef } from '../../domain/plan.ts';
-import type { JoinPlan } from '../../domain/zone/join.ts';
-import { instanceStep } from '../../domain/zone/machine-steps.ts';
-import { approve } from '../frame/approval.ts';
+import type { JoinPlan } from '../../domain/zone/operations/join.ts';
+import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
+import { approve } from '../runtime/approval.ts';
 import { leadTo, routerAnswers } from './border.ts';
-import { directorAnswers, etcdAdmits } from './director-joins.ts';
-import type { Operation } from '../frame/operation.ts';
-import { planned } from '../frame/plan.ts';
-import { runOperation } from '../frame/run-operation.ts';
+import { directorAnswers, etcdAdmits } from './director.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { planned } from '../runtime/plan.ts';
+import { runOperation } from '../runtime/run-operation.ts';
 import { joinBy, podAnswers, zoneAnswers } from '../manifest/joins.ts';
 
 export interface NodeJoinResult {

@@ -1,8 +1,8 @@
 import { operations } from '../../domain/operations.ts';
-import { approve } from '../frame/approval.ts';
-import { planned } from '../frame/plan.ts';
-import { runOperation } from '../frame/run-operation.ts';
-import { refuseBelowQuorum } from './director-joins.ts';
+import { approve } from '../runtime/approval.ts';
+import { planned } from '../runtime/plan.ts';
+import { runOperation } from '../runtime/run-operation.ts';
+import { refuseBelowQuorum } from './director.ts';
 import { lookAtMachine, removalText, removeMachine, type NodeRemoveResult } from './remove-machine.ts';
 
 /**

@@ -1,11 +1,11 @@
 import { operations, type InputOf } from '../../domain/operations.ts';
-import type { ReplacePlan } from '../../domain/zone/replace.ts';
-import { isProven, troubled } from '../../domain/zone/witnesses.ts';
-import type { Operation } from '../frame/operation.ts';
-import { approve } from '../frame/approval.ts';
-import { planned } from '../frame/plan.ts';
-import { declined } from '../frame/questions.ts';
-import { runOperation } from '../frame/run-operation.ts';
+import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
+import { isProven, troubled } from '../../domain/zone/state/witnesses.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { approve } from '../runtime/approval.ts';
+import { planned } from '../runtime/plan.ts';
+import { declined } from '../runtime/questions.ts';
+import { runOperation } from '../runtime/run-operation.ts';
 import { keptBy, mustBeSpared, replaceInSlot } from './replace-in-slot.ts';
 import { joinMachine, type NodeJoinResult } from './node-join.ts';
 import {

@@ -1,17 +1,17 @@
 import { mustRef, type Refs } from '../../domain/plan.ts';
-import { instanceStep } from '../../domain/zone/machine-steps.ts';
-import type { ManifestEntry } from '../../domain/zone/manifest.ts';
-import type { RemovePlan } from '../../domain/zone/remove.ts';
-import type { ReplacePlan } from '../../domain/zone/replace.ts';
-import type { Operation } from '../frame/operation.ts';
-import { applyPlan } from '../frame/steps.ts';
+import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
+import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
+import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { applyPlan } from '../runtime/steps.ts';
 import { zoneParts, type ZoneParts } from '../manifest/manifest.ts';
-import { purgeEvidence } from '../manifest/parts.ts';
+import { purgeEvidence } from '../manifest/resources.ts';
 import { deferRegistration, deregisterFormer, leadAway, leadTo, routerAnswers } from './border.ts';
-import { directorAnswers, refuseUnlessSpared } from './director-joins.ts';
+import { directorAnswers, refuseUnlessSpared } from './director.ts';
 import { joinMachine } from './node-join.ts';
 import { removeMachine, type FoundMachine, type RemoveInput } from './remove-machine.ts';
-import { unmake } from './unmake-machine.ts';
+import { unmake } from './delete-machine.ts';
 
 /** What a slot keeps for its next machine. */
 export const keptBy = ({ role }: RemovePlan): string =>

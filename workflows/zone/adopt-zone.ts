@@ -1,7 +1,7 @@
 import { operations } from '../../domain/operations.ts';
-import { LISTED_KINDS } from '../../domain/zone/adopt.ts';
-import { approve } from '../frame/approval.ts';
-import { runOperation } from '../frame/run-operation.ts';
+import { LISTED_KINDS } from '../../domain/zone/operations/adopt.ts';
+import { approve } from '../runtime/approval.ts';
+import { runOperation } from '../runtime/run-operation.ts';
 
 export interface AdoptZoneResult {
   readonly zone: string;

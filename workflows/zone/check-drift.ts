@@ -1,11 +1,11 @@
 import { ApplicationFailure } from '@temporalio/workflow';
-import type { DriftPage } from '../../activities/looks/drift.ts';
-import { cut } from '../../domain/cut.ts';
+import type { DriftPage } from '../../activities/zone/drift-queries.ts';
+import { cut } from '../../domain/text/truncate.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import { operations } from '../../domain/operations.ts';
 import { isSchedule, isWatch } from '../../domain/operations/row.ts';
-import { driftText, type Difference, type Drift } from '../../domain/zone/drift.ts';
-import { runOperation } from '../frame/run-operation.ts';
+import { driftText, type Difference, type Drift } from '../../domain/zone/operations/drift.ts';
+import { runOperation } from '../runtime/run-operation.ts';
 
 /** As many as a result may carry. */
 const SHOWN = 25;

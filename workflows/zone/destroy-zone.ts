@@ -1,19 +1,19 @@
 import { isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
-import { machineFolders, type DestroyStep } from '../../domain/zone/destroy.ts';
-import { manifestKey } from '../../domain/zone/manifest.ts';
-import type { ActInput, LookResult } from '../frame/activities.ts';
-import { approve } from '../frame/approval.ts';
-import { failLeftover } from '../frame/ending.ts';
-import type { Operation } from '../frame/operation.ts';
-import { undoOfPart } from '../manifest/parts.ts';
-import { clusterMadeBy } from '../frame/cluster-made.ts';
-import { failureType } from '../frame/failure-types.ts';
-import { runOperation } from '../frame/run-operation.ts';
-import { goOn, sumUp } from '../frame/runs.ts';
-import { sweep, unwind } from '../frame/undo.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { machineFolders, type DestroyStep } from '../../domain/zone/operations/destroy.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import type { ActInput, LookResult } from '../runtime/activities.ts';
+import { approve } from '../runtime/approval.ts';
+import { failLeftover } from '../runtime/ending.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { undoOfPart } from '../manifest/resources.ts';
+import { clusterMadeBy } from '../runtime/cluster-resources.ts';
+import { failureType } from '../runtime/failure-types.ts';
+import { runOperation } from '../runtime/run-operation.ts';
+import { goOn, sumUp } from '../runtime/continue-as-new.ts';
+import { sweep, unwind } from '../runtime/undo.ts';
 
 export interface DestroyZoneResult {
   readonly zone: string;

@@ -1,19 +1,19 @@
 import { MINUTE } from '../../domain/durations.ts';
 import type { EnvironmentRecord } from '../../domain/environment.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
-import { answersOf, ledTo } from '../../domain/zone/leading-records.ts';
+import { answersOf, ledTo } from '../../domain/zone/dns/environment-records.ts';
 import {
   forgottenAfterSeconds,
   leadingText,
   namesStep,
   type PromotePlan,
-} from '../../domain/zone/promote.ts';
-import { checkSteps, type ZoneCheck } from '../../domain/zone/shares.ts';
-import { approve } from '../frame/approval.ts';
-import type { Operation } from '../frame/operation.ts';
-import { planned } from '../frame/plan.ts';
-import { runOperation } from '../frame/run-operation.ts';
-import { applyPlan } from '../frame/steps.ts';
+} from '../../domain/zone/operations/promote.ts';
+import { checkSteps, type ZoneCheck } from '../../domain/zone/dns/weights.ts';
+import { approve } from '../runtime/approval.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { planned } from '../runtime/plan.ts';
+import { runOperation } from '../runtime/run-operation.ts';
+import { applyPlan } from '../runtime/steps.ts';
 import { zoneParts } from '../manifest/manifest.ts';
 
 export interface PromoteZoneResult {

@@ -2,10 +2,10 @@
 import { ApplicationFailure, setCurrentDetails, upsertMemo, workflowInfo } from '@temporalio/workflow';
 import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
-import { parse } from '../../domain/parse.ts';
-import { watchRulesSchema, type Watched } from '../../domain/zone/watch.ts';
-import { machineOffSchema, stateText } from '../../domain/zone/witnesses.ts';
-import { escapeMarkdown } from '../../domain/markdown.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { watchRulesSchema, type Watched } from '../../domain/zone/operations/watch.ts';
+import { machineOffSchema, stateText } from '../../domain/zone/state/witnesses.ts';
+import { escapeMarkdown } from '../../domain/text/markdown.ts';
 
 const watchInput = watchRulesSchema.extend({
   zone: z.string().min(1),

@@ -1,9 +1,9 @@
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
-import { approve } from '../frame/approval.ts';
-import { failLeftover } from '../frame/ending.ts';
-import { runOperation } from '../frame/run-operation.ts';
-import { sweep } from '../frame/undo.ts';
+import { approve } from '../runtime/approval.ts';
+import { failLeftover } from '../runtime/ending.ts';
+import { runOperation } from '../runtime/run-operation.ts';
+import { sweep } from '../runtime/undo.ts';
 
 export interface WipeZoneResult {
   readonly zone: string;

@@ -12,10 +12,10 @@ import {
 import { DAY, HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { watcher } from '../../domain/operations/row.ts';
-import { reasonOf } from '../../domain/reasons/failure.ts';
-import { SEARCH_ATTRIBUTES } from '../../domain/search-attributes.ts';
-import { seesNodes } from '../../domain/zone/health.ts';
-import { judge, stillOff, type Judgement } from '../../domain/zone/watch.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { seesNodes } from '../../domain/zone/state/health.ts';
+import { judge, stillOff, type Judgement } from '../../domain/zone/operations/watch.ts';
 import {
   knownOf,
   SILENT,
@@ -23,9 +23,9 @@ import {
   troubled,
   type MachineOff,
   type MachinesSeen,
-} from '../../domain/zone/witnesses.ts';
-import { isLong } from '../frame/runs.ts';
-import { lookAtMachines, reasonOrThrow, Sight, troubleMs } from './watch-looks.ts';
+} from '../../domain/zone/state/witnesses.ts';
+import { isLong } from '../runtime/continue-as-new.ts';
+import { lookAtMachines, reasonOrThrow, Sight, troubleMs } from './watch-checks.ts';
 import { parsed, say, sayNews, watchedOf, type WatchState } from './watch-state.ts';
 
 /** Events of a run, about five hours of them. */

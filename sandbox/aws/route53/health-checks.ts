@@ -3,8 +3,8 @@
  * https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHealthCheck.html
  */
 import { connect } from 'node:net';
-import { AwsError, type Answer } from '../call.ts';
-import { objectOf, textOf, type XmlObject } from '../xml.ts';
+import { AwsError, type Answer } from '../proxy/call.ts';
+import { objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 import { normalName } from './records.ts';
 import { respond } from './render.ts';
 import type { Request } from './request.ts';

@@ -1,12 +1,10 @@
 /** Making and unmaking of hosted zones and delegation sets. */
-import { AwsError } from '../call.ts';
-import type { Answer } from '../call.ts';
-import { objectOf, textOf } from '../xml.ts';
+import { AwsError, type Answer } from '../proxy/call.ts';
+import { objectOf, textOf } from '../proxy/xml.ts';
 import { normalName } from './records.ts';
 import { changeXml, delegationSetXml, respond, zoneXml } from './render.ts';
 import type { Request } from './request.ts';
-import { apexRecords, newId } from './store.ts';
-import type { DelegationSet, HostedZone, ZoneStore } from './store.ts';
+import { apexRecords, newId, type DelegationSet, type HostedZone, type ZoneStore } from './store.ts';
 
 /** https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHostedZone.html */
 export function createHostedZone(store: ZoneStore, { call, fields, changeMs }: Request): Answer {

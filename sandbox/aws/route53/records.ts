@@ -3,8 +3,8 @@
  * https://docs.aws.amazon.com/Route53/latest/APIReference/API_ChangeResourceRecordSets.html
  */
 import { isIPv4, isIPv6 } from 'node:net';
-import { AwsError } from '../call.ts';
-import { itemsOf, objectOf, textOf, type XmlObject } from '../xml.ts';
+import { AwsError } from '../proxy/call.ts';
+import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 import type { HostedZone, RecordSet } from './store.ts';
 
 export interface RecordChange {

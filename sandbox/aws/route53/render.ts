@@ -1,6 +1,6 @@
 /** Route 53's documents. */
-import type { Answer, Call } from '../call.ts';
-import type { XmlObject } from '../xml.ts';
+import type { Answer, Call } from '../proxy/call.ts';
+import type { XmlObject } from '../proxy/xml.ts';
 import type { Change, DelegationSet, HostedZone, RecordSet } from './store.ts';
 
 const NAMESPACE = 'https://route53.amazonaws.com/doc/2013-04-01/';

@@ -1,5 +1,5 @@
-import type { Call } from '../call.ts';
-import type { XmlObject } from '../xml.ts';
+import type { Call } from '../proxy/call.ts';
+import type { XmlObject } from '../proxy/xml.ts';
 
 /** One Route 53 operation. */
 export interface Request {

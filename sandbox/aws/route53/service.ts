@@ -4,14 +4,14 @@
  * https://docs.aws.amazon.com/Route53/latest/APIReference/Welcome.html
  */
 import type { SandboxAddresses } from '../../network/model.ts';
-import type { Answer, Call, Next, Rule } from '../call.ts';
+import type { Answer, Call, Next, Rule } from '../proxy/call.ts';
 import { checkOf, createHealthCheck, deleteHealthCheck, listHealthChecks } from './health-checks.ts';
 import { createDelegationSet, createHostedZone, deleteDelegationSet, deleteHostedZone } from './lifecycle.ts';
 import { changed, notBefore, readChanges } from './records.ts';
 import { changeXml, delegationSetXml, recordXml, respond, zoneXml } from './render.ts';
 import type { Request } from './request.ts';
 import { ZoneStore } from './store.ts';
-import { itemsOf, objectOf, parseXml, textOf } from '../xml.ts';
+import { itemsOf, objectOf, parseXml, textOf } from '../proxy/xml.ts';
 
 type Handler = (store: ZoneStore, request: Request) => Answer;
 

@@ -1,7 +1,7 @@
 /** Hosted zones, their records, delegation sets and changes. */
 import { randomInt } from 'node:crypto';
 import type { SandboxAddresses } from '../../network/model.ts';
-import { AwsError } from '../call.ts';
+import { AwsError } from '../proxy/call.ts';
 
 export interface RecordSet {
   /** Lower case, with a final dot, as Route 53 shows it. */

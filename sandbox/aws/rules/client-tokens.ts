@@ -3,12 +3,10 @@
  * parameters, or for an instance that is gone, is refused.
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
  */
-import { AwsError, succeeded } from '../call.ts';
-import type { Answer, Call, Rule } from '../call.ts';
-import { kindOfId } from '../kinds.ts';
-import type { World } from '../world.ts';
-import { itemsOf, textOf } from '../xml.ts';
-import type { XmlObject } from '../xml.ts';
+import { AwsError, succeeded, type Answer, type Call, type Rule } from '../proxy/call.ts';
+import { kindOfId } from '../proxy/kinds.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 /** Where the answer to a call names what it made, and what the answer calls it. */
 const CREATED: Readonly<Record<string, { readonly field: string | undefined; readonly id: string }>> = {

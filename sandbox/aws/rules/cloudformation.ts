@@ -4,9 +4,9 @@
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/APIReference/API_CreateChangeSet.html
  */
 import { randomUUID } from 'node:crypto';
-import { AwsError, structuresOf, type Call, type Rule } from '../call.ts';
-import { STACK_RESOURCES, type Created, type StackConnection } from '../stack-resources.ts';
-import type { XmlObject } from '../xml.ts';
+import { AwsError, structuresOf, type Call, type Rule } from '../proxy/call.ts';
+import { STACK_RESOURCES, type Created, type StackConnection } from './stack-resources.ts';
+import type { XmlObject } from '../proxy/xml.ts';
 
 interface ChangeSet {
   readonly stack: string;

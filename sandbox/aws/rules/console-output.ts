@@ -2,9 +2,8 @@
  * What the machine wrote to its console.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_GetConsoleOutput.html
  */
-import { ec2Answer } from '../call.ts';
-import type { Rule } from '../call.ts';
-import type { World } from '../world.ts';
+import { ec2Answer, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
 import { requireInstance } from './describe-instances.ts';
 
 export function consoleOutput(world: World): Rule {

@@ -2,7 +2,7 @@
  * The account's default KMS key for EBS, which the emulator cannot report.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_GetEbsDefaultKmsKeyId.html
  */
-import { ec2Answer, type Rule } from '../call.ts';
+import { ec2Answer, type Rule } from '../proxy/call.ts';
 
 const AWS_MANAGED = 'alias/aws/ebs';
 

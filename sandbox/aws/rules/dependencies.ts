@@ -2,11 +2,9 @@
  * What is in use is not deleted.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html: DependencyViolation
  */
-import { AwsError } from '../call.ts';
-import type { Rule } from '../call.ts';
-import type { World } from '../world.ts';
-import { itemsOf, textOf } from '../xml.ts';
-import type { XmlObject } from '../xml.ts';
+import { AwsError, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 interface Deletion {
   readonly parameter: string;

@@ -2,13 +2,20 @@
  * Instances as they really are: state, image and launch facts are the front's, and so are filters on them.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstances.html
  */
-import { AwsError, filtersOf, listOf, matchesPattern, setFilters } from '../call.ts';
-import type { Call, Filter, Rule } from '../call.ts';
-import { presentInstance, stateXml, stillSeen } from '../instance-view.ts';
-import { STATE_CODES } from '../instance-record.ts';
-import type { InstanceRecord } from '../instance-record.ts';
-import type { World } from '../world.ts';
-import { itemsOf } from '../xml.ts';
+import { STATE_CODES, type InstanceRecord } from '../ec2/instance-record.ts';
+import { presentInstance, stateXml, stillSeen } from '../ec2/instance-view.ts';
+import {
+  AwsError,
+  filtersOf,
+  listOf,
+  matchesPattern,
+  setFilters,
+  type Call,
+  type Filter,
+  type Rule,
+} from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf } from '../proxy/xml.ts';
 
 /** Filters that the emulator would answer from its own idea of an instance. */
 const OWN_FILTERS: Readonly<Record<string, (record: InstanceRecord) => string>> = {

@@ -2,9 +2,8 @@
  * IAM is eventually consistent with itself, too: a role that was just taken from its instance profile is still in use.
  * https://docs.aws.amazon.com/IAM/latest/APIReference/API_DeleteRole.html: DeleteConflict
  */
-import { AwsError } from '../call.ts';
-import type { Rule } from '../call.ts';
-import type { World } from '../world.ts';
+import { AwsError, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
 
 export function detachedRoles({ delays }: World): Rule {
   const until = new Map<string, number>();

@@ -4,12 +4,10 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AssociateAddress.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ReleaseAddress.html
  */
-import { AwsError, ec2Answer } from '../call.ts';
-import type { Answer, Call, Next, Rule } from '../call.ts';
-import { freeElasticAddress } from '../addresses.ts';
-import type { World } from '../world.ts';
-import { itemsOf, textOf } from '../xml.ts';
-import type { XmlObject } from '../xml.ts';
+import { freeElasticAddress } from '../ec2/addresses.ts';
+import { AwsError, ec2Answer, type Answer, type Call, type Next, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
 type Handler = (world: World, call: Call, next: Next) => Promise<Answer>;

@@ -3,10 +3,9 @@
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_GetCallerIdentity.html
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html
  */
-import type { Answer, Call, Rule } from '../call.ts';
-import type { World } from '../world.ts';
-import type { XmlObject } from '../xml.ts';
-import { textOf } from '../xml.ts';
+import type { Answer, Call, Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { textOf, type XmlObject } from '../proxy/xml.ts';
 
 export function identities(world: World): Rule {
   return {

@@ -10,12 +10,14 @@ import {
   listOf,
   matchesPattern,
   structuresOf,
-} from '../call.ts';
-import type { Answer, Call, Next, Rule } from '../call.ts';
-import { kindOfId } from '../kinds.ts';
-import type { World } from '../world.ts';
-import { itemsOf } from '../xml.ts';
-import type { XmlObject } from '../xml.ts';
+  type Answer,
+  type Call,
+  type Next,
+  type Rule,
+} from '../proxy/call.ts';
+import { kindOfId } from '../proxy/kinds.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, type XmlObject } from '../proxy/xml.ts';
 
 export function imageTags(world: World): Rule {
   return {

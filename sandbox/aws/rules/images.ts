@@ -5,13 +5,12 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CopyImage.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeregisterImage.html
  */
-import { AwsError, ec2Answer, structuresOf } from '../call.ts';
-import type { Answer, Call, Rule } from '../call.ts';
-import { newId, ROOT_DEVICE } from '../images.ts';
-import { describeImages, imageAttribute, imageState } from '../image-view.ts';
-import { freeName, newImage, newSnapshot, ownImage, requireImage } from '../new-image.ts';
-import type { World } from '../world.ts';
-import { itemsOf, textOf } from '../xml.ts';
+import { describeImages, imageAttribute, imageState } from '../ec2/image-view.ts';
+import { newId, ROOT_DEVICE } from '../ec2/images.ts';
+import { freeName, newImage, newSnapshot, ownImage, requireImage } from '../ec2/new-image.ts';
+import { AwsError, ec2Answer, structuresOf, type Answer, type Call, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, textOf } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
 const HANDLERS: Readonly<Record<string, (world: World, call: Call) => Promise<Answer> | Answer>> = {

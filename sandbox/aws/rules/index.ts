@@ -1,6 +1,6 @@
 /** Every rule, outermost first: a call passes down the list, its answer back up. */
-import type { Rule } from '../call.ts';
-import type { World } from '../world.ts';
+import type { Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
 import { clientTokens } from './client-tokens.ts';
 import { consoleOutput } from './console-output.ts';
 import { defaultVolumeKey } from './default-volume-key.ts';

@@ -2,10 +2,9 @@
  * Attributes that live in two places: on the instance, and on its interface or in the front's record.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ModifyInstanceAttribute.html
  */
-import { AwsError, ec2Answer, listOf } from '../call.ts';
-import type { Rule } from '../call.ts';
-import type { World } from '../world.ts';
-import { textOf } from '../xml.ts';
+import { AwsError, ec2Answer, listOf, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { textOf } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
 export function instanceAttributes(world: World): Rule {

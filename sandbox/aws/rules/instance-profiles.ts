@@ -2,10 +2,9 @@
  * IAM is eventually consistent: RunInstances does not see a new profile, or one that just got its role, for a while.
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/troubleshoot_general.html#troubleshoot_general_eventual-consistency
  */
-import { AwsError } from '../call.ts';
-import type { Rule } from '../call.ts';
-import type { World } from '../world.ts';
-import { itemsOf, objectOf } from '../xml.ts';
+import { AwsError, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, objectOf } from '../proxy/xml.ts';
 
 export function instanceProfiles(world: World): Rule {
   const changedAt = new Map<string, number>();

@@ -2,12 +2,11 @@
  * Start, stop, reboot, terminate: the answer comes at once, the machine follows.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ec2-instance-lifecycle.html
  */
-import { AwsError, ec2Answer, listOf } from '../call.ts';
-import type { Call, Rule } from '../call.ts';
-import { stateXml } from '../instance-view.ts';
-import type { InstanceRecord, InstanceState } from '../instance-record.ts';
-import type { World } from '../world.ts';
-import { textOf } from '../xml.ts';
+import type { InstanceRecord, InstanceState } from '../ec2/instance-record.ts';
+import { stateXml } from '../ec2/instance-view.ts';
+import { AwsError, ec2Answer, listOf, type Call, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { textOf } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
 interface Transition {

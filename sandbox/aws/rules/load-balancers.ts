@@ -2,7 +2,7 @@
  * Network load balancers that carry connections: provisioned in their time, with targets that are checked and drained.
  * https://docs.aws.amazon.com/elasticloadbalancing/latest/APIReference/API_CreateLoadBalancer.html
  */
-import { Balancers } from '../balancers.ts';
+import { Balancers } from '../ec2/balancers.ts';
 import {
   AwsError,
   isRead,
@@ -12,9 +12,9 @@ import {
   type Call,
   type Next,
   type Rule,
-} from '../call.ts';
-import type { World } from '../world.ts';
-import { itemsOf, need, objectOf } from '../xml.ts';
+} from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, need, objectOf } from '../proxy/xml.ts';
 import { withoutInternet } from './nat-gateways.ts';
 
 export function loadBalancers(world: World): Rule {

@@ -3,13 +3,20 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateNatGateway.html
  * https://docs.aws.amazon.com/vpc/latest/userguide/nat-gateway-troubleshooting.html
  */
-import { AwsError, filtersOf, matchesPattern, setFilters } from '../call.ts';
-import type { Call, Next, Answer, Rule } from '../call.ts';
-import { anyAddress, claimAddress } from '../addresses.ts';
-import type { NatRecord } from '../nat-gateways.ts';
-import type { World } from '../world.ts';
-import { itemsOf, objectOf, textOf } from '../xml.ts';
-import type { XmlObject } from '../xml.ts';
+import { anyAddress, claimAddress } from '../ec2/addresses.ts';
+import type { NatRecord } from '../ec2/nat-gateways.ts';
+import {
+  AwsError,
+  filtersOf,
+  matchesPattern,
+  setFilters,
+  type Answer,
+  type Call,
+  type Next,
+  type Rule,
+} from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 /** AWS shows a deleted gateway for about an hour. */
 const DELETED_SEEN_MS = 60 * 60_000;

@@ -3,12 +3,10 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateNetworkInterface.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteNetworkInterface.html
  */
-import { AwsError } from '../call.ts';
-import type { Rule } from '../call.ts';
-import { claimAddress } from '../addresses.ts';
-import type { World } from '../world.ts';
-import { itemsOf, objectOf, textOf } from '../xml.ts';
-import type { XmlObject } from '../xml.ts';
+import { claimAddress } from '../ec2/addresses.ts';
+import { AwsError, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 export function networkInterfaces(world: World): Rule {
   return {

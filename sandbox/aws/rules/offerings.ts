@@ -2,10 +2,9 @@
  * Not every account has every availability zone, nor every zone each instance type.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstanceTypeOfferings.html
  */
-import { AwsError } from '../call.ts';
-import type { Rule } from '../call.ts';
-import type { World } from '../world.ts';
-import { itemsOf, textOf } from '../xml.ts';
+import { AwsError, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, textOf } from '../proxy/xml.ts';
 
 export function offerings({ profile, region }: World): Rule {
   const isClosed = (zone: string): boolean =>

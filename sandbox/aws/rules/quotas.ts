@@ -2,11 +2,10 @@
  * An account has no more than AWS lets it have. vCPUs are counted by launches.
  * https://docs.aws.amazon.com/vpc/latest/userguide/amazon-vpc-limits.html
  */
-import { AwsError } from '../call.ts';
-import type { Rule } from '../call.ts';
-import { MANY, type Quotas } from '../profiles.ts';
-import type { World } from '../world.ts';
-import { itemsOf } from '../xml.ts';
+import { AwsError, type Rule } from '../proxy/call.ts';
+import { MANY, type Quotas } from '../proxy/profiles.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf } from '../proxy/xml.ts';
 
 interface Counted {
   readonly quota: keyof Quotas;

@@ -3,12 +3,10 @@
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
  * https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DNSLimitations.html#limits-api-requests
  */
-import { AwsError, isRead } from '../call.ts';
-import type { Rule } from '../call.ts';
-import { throttleError } from '../faults.ts';
-import { RequestBudgets } from '../request-budget.ts';
-import type { Budget } from '../request-budget.ts';
-import type { World } from '../world.ts';
+import { AwsError, isRead, type Rule } from '../proxy/call.ts';
+import { throttleError } from '../proxy/faults.ts';
+import { RequestBudgets, type Budget } from '../proxy/request-budget.ts';
+import type { World } from '../proxy/world.ts';
 
 const ROUTE53: Budget = { capacity: 5, perSecond: 5 };
 const LOOKS: Budget = { capacity: 100, perSecond: 20 };

@@ -2,7 +2,7 @@
  * Launches: what AWS checks first, the emulator's record, then a machine.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RunInstances.html
  */
-import { claimAddress, freeElasticAddress } from '../addresses.ts';
+import { claimAddress, freeElasticAddress } from '../ec2/addresses.ts';
 import {
   AwsError,
   deleteParams,
@@ -13,11 +13,11 @@ import {
   type Call,
   type Next,
   type Rule,
-} from '../call.ts';
-import { ROOT_GIB, type StoredImage } from '../images.ts';
-import { presentInstance } from '../instance-view.ts';
-import type { World } from '../world.ts';
-import { itemsOf, objectOf, textOf, type XmlObject } from '../xml.ts';
+} from '../proxy/call.ts';
+import { ROOT_GIB, type StoredImage } from '../ec2/images.ts';
+import { presentInstance } from '../ec2/instance-view.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html: limit of the raw data. */
 const MOST_USER_DATA = 16 * 1024;

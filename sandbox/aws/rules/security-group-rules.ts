@@ -4,10 +4,9 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AuthorizeSecurityGroupIngress.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RevokeSecurityGroupEgress.html
  */
-import type { Rule } from '../call.ts';
-import type { World } from '../world.ts';
-import { itemsOf, textOf } from '../xml.ts';
-import type { XmlObject } from '../xml.ts';
+import type { Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 const SAME = [
   ...['securityGroupRuleId', 'groupId', 'isEgress', 'ipProtocol', 'fromPort', 'toPort'],

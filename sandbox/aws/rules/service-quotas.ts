@@ -2,10 +2,9 @@
  * What the account may have, as Service Quotas says it.
  * https://docs.aws.amazon.com/servicequotas/2019-06-24/apireference/API_GetServiceQuota.html
  */
-import { AwsError } from '../call.ts';
-import type { Rule } from '../call.ts';
-import { MANY, type Quotas } from '../profiles.ts';
-import type { World } from '../world.ts';
+import { AwsError, type Rule } from '../proxy/call.ts';
+import { MANY, type Quotas } from '../proxy/profiles.ts';
+import type { World } from '../proxy/world.ts';
 
 const CODES: Readonly<Record<string, keyof Quotas>> = {
   'L-1216C47A': 'vCpus',

@@ -2,15 +2,14 @@
  * What a role would be allowed, by the same evaluation that its requests go through.
  * https://docs.aws.amazon.com/IAM/latest/APIReference/API_SimulatePrincipalPolicy.html
  */
-import type { Access } from '../access.ts';
-import { AwsError, listOf, matchesPattern, structuresOf } from '../call.ts';
-import type { Identity, Rule } from '../call.ts';
-import reference from '../iam-actions.json' with { type: 'json' };
-import { adminArn } from '../identity.ts';
-import type { Context } from '../need.ts';
-import type { Verdict } from '../policy.ts';
-import type { World } from '../world.ts';
-import { textOf } from '../xml.ts';
+import reference from '../iam-actions.json';
+import type { Access } from '../iam/access.ts';
+import { adminArn } from '../iam/identity.ts';
+import type { Context } from '../iam/permission.ts';
+import type { Verdict } from '../iam/policy.ts';
+import { AwsError, listOf, matchesPattern, structuresOf, type Identity, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { textOf } from '../proxy/xml.ts';
 
 const DECISIONS: Readonly<Record<Verdict, string>> = {
   allowed: 'allowed',

@@ -3,12 +3,11 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateSnapshot.html
  * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-deleting-snapshot.html
  */
-import { AwsError, ec2Answer } from '../call.ts';
-import type { Answer, Call, Rule } from '../call.ts';
-import { newSnapshot } from '../new-image.ts';
-import { describeSnapshots, snapshotXml } from '../snapshot-view.ts';
-import type { World } from '../world.ts';
-import { itemsOf, textOf } from '../xml.ts';
+import { newSnapshot } from '../ec2/new-image.ts';
+import { describeSnapshots, snapshotXml } from '../ec2/snapshot-view.ts';
+import { AwsError, ec2Answer, type Answer, type Call, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, textOf } from '../proxy/xml.ts';
 
 const HANDLERS: Readonly<Record<string, (world: World, call: Call) => Promise<Answer> | Answer>> = {
   CreateSnapshot: createSnapshot,

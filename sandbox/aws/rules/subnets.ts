@@ -2,9 +2,9 @@
  * A subnet that goes takes its association with a route table along.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteSubnet.html
  */
-import type { Rule } from '../call.ts';
-import type { World } from '../world.ts';
-import { itemsOf, textOf } from '../xml.ts';
+import type { Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, textOf } from '../proxy/xml.ts';
 
 export function subnets(world: World): Rule {
   return {

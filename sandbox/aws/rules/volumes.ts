@@ -4,11 +4,9 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AttachVolume.html
  * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-volume-lifecycle.html
  */
-import { AwsError } from '../call.ts';
-import type { Answer, Call, Next, Rule } from '../call.ts';
-import type { World } from '../world.ts';
-import { itemsOf, textOf } from '../xml.ts';
-import type { XmlObject } from '../xml.ts';
+import { AwsError, type Answer, type Call, type Next, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
 /** Until when a volume is being created or attached, in milliseconds since 1970. */

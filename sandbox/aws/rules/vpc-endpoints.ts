@@ -2,10 +2,9 @@
  * An endpoint that is gone, or never was, is not deleted: the answer says so, and the request succeeds.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteVpcEndpoints.html
  */
-import { deleteParams, ec2Answer, listOf, succeeded } from '../call.ts';
-import type { Rule } from '../call.ts';
-import type { World } from '../world.ts';
-import { itemsOf } from '../xml.ts';
+import { deleteParams, ec2Answer, listOf, succeeded, type Rule } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf } from '../proxy/xml.ts';
 
 export function vpcEndpoints(world: World): Rule {
   return {

@@ -2,10 +2,19 @@
  * A zone, three operations and two keepers as a machine of small steps. What is decided is decided by the functions of
  * `domain/keeper`; the rest is the world around them. Everybody may stand still between any two steps, however long.
  */
-import type { Fence } from '../../../domain/keeper/fence.ts';
-import { fenceOf, isHeld, isHolder, isOver, unheld } from '../../../domain/keeper/leases.ts';
-import { conflict, type Scope } from '../../../domain/keeper/scope.ts';
-import type { AdmissionRequest, Findings, Holding, Life } from '../../../domain/keeper/leases.ts';
+import type { Fence } from '../../../domain/lock/fence.ts';
+import {
+  fenceOf,
+  isHeld,
+  isHolder,
+  isOver,
+  unheld,
+  type AdmissionRequest,
+  type Findings,
+  type Holding,
+  type Life,
+} from '../../../domain/lock/leases.ts';
+import { conflict, type Scope } from '../../../domain/lock/scope.ts';
 
 export interface Operation {
   /** `asks` stands in line; `works` believes that it has a lease; the others have closed. */

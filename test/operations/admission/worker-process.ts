@@ -1,12 +1,12 @@
 /** `node worker-process.ts <bundle> <log>`: the product's worker with an activity that shows who is at work. */
 import { appendFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../../activities/cloud/clients.ts';
+import { connect } from '../../../activities/cloud/aws/clients.ts';
 import { fenceReader, permit } from '../../../activities/cloud/fences.ts';
-import { asActivity } from '../../../activities/frame/failures.ts';
+import { asActivity } from '../../../activities/runtime/failures.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import type { Fence } from '../../../domain/keeper/fence.ts';
+import type { Fence } from '../../../domain/lock/fence.ts';
 import { HOSTS, runWorkers, settings, type AnyActivities } from '../../../workers/host.ts';
 
 const [codePath = '', log = ''] = process.argv.slice(2);

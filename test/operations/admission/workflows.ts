@@ -3,12 +3,12 @@ import { executeChild, workflowInfo } from '@temporalio/workflow';
 import { z } from 'zod';
 import { operationInput } from '../../../domain/operations/row.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
-import type { Operation } from '../../../workflows/frame/operation.ts';
-import { runOperation } from '../../../workflows/frame/run-operation.ts';
-import { applyPlan } from '../../../workflows/frame/steps.ts';
+import type { Operation } from '../../../workflows/runtime/operation.ts';
+import { runOperation } from '../../../workflows/runtime/run-operation.ts';
+import { applyPlan } from '../../../workflows/runtime/steps.ts';
 import { toyRowOf } from '../../workflows/toys-row.ts';
 
-export { zoneKeeper as ZoneKeeper } from '../../../workflows/keeper/zone-keeper.ts';
+export { zoneKeeper as ZoneKeeper } from '../../../workflows/lock/zone-keeper.ts';
 
 const input = operationInput.extend({
   zone: z.string(),

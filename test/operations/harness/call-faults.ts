@@ -1,7 +1,7 @@
 /** Makes every call that changes something fail: before its effect, and after it. */
-import { isRead } from '../../../sandbox/aws/call.ts';
-import type { LoggedCall } from '../../../sandbox/aws/call-log.ts';
-import type { FaultInput } from '../../../sandbox/aws/faults.ts';
+import { isRead } from '../../../sandbox/aws/proxy/call.ts';
+import type { LoggedCall } from '../../../sandbox/aws/proxy/call-log.ts';
+import type { FaultInput } from '../../../sandbox/aws/proxy/faults.ts';
 
 type Effect = FaultInput['effect'];
 

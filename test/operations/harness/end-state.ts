@@ -1,5 +1,5 @@
 /** What a run left behind, in words that do not differ between two runs: kinds, steps and names instead of ids. */
-import type { InventoryItem } from '../../../sandbox/aws/inventory.ts';
+import type { InventoryItem } from '../../../sandbox/aws/proxy/inventory.ts';
 
 /** One line for each thing, sorted; two equal lines are two things. */
 export type EndState = readonly string[];

@@ -1,9 +1,9 @@
-import type { LoggedCall } from '../../../sandbox/aws/call-log.ts';
-import type { FaultInput, Faults } from '../../../sandbox/aws/faults.ts';
-import type { InventoryItem } from '../../../sandbox/aws/inventory.ts';
-import type { Quotas } from '../../../sandbox/aws/profiles.ts';
+import type { LoggedCall } from '../../../sandbox/aws/proxy/call-log.ts';
+import type { FaultInput, Faults } from '../../../sandbox/aws/proxy/faults.ts';
+import type { InventoryItem } from '../../../sandbox/aws/proxy/inventory.ts';
+import type { Quotas } from '../../../sandbox/aws/proxy/profiles.ts';
 import type { SandboxState } from '../../../sandbox/state.ts';
-import type { HollowInstance } from '../../../sandbox/aws/hollow.ts';
+import type { HollowInstance } from '../../../sandbox/aws/ec2/hollow.ts';
 
 /** The front's own door: what exists, what was called, and what shall go wrong. */
 export class Front {

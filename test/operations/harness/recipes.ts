@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { withAws } from '../../../connections/aws.ts';
 import { findVerified } from '../../../clients/images/catalog.ts';
 import { requestBake, sendRecipe, type BakeRequest } from '../../../clients/images/request-bake.ts';
-import { toolResolver } from '../../../clients/cli/tools.ts';
+import { toolResolver } from '../../../clients/cli/shared/tools.ts';
 import { bakeId } from '../../../domain/image/bake.ts';
 import { SANDBOX_KUBERNETES } from '../../../toolchain/index.ts';
 import type { Laboratory } from './laboratory.ts';

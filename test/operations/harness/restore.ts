@@ -1,6 +1,6 @@
 /** Brings the account back to nothing but images and records, whatever a test that failed has left. */
 import { MockActivityEnvironment } from '@temporalio/testing';
-import { connect } from '../../../activities/cloud/clients.ts';
+import { connect } from '../../../activities/cloud/aws/clients.ts';
 import { createActivities } from '../../../activities/index.ts';
 import { DnsLookup } from '../../../connections/dns-lookup.ts';
 import { withAws } from '../../../connections/aws.ts';

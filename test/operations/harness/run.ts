@@ -6,8 +6,8 @@ import { findRecord, type OperationRecord } from '../../../clients/operations/re
 import { QUEUES } from '../../../domain/queues.ts';
 import type { OperationType } from '../../../domain/operations.ts';
 import type { Explanation, Progress } from '../../../domain/explain.ts';
-import type { LoggedCall } from '../../../sandbox/aws/call-log.ts';
-import type { InventoryItem } from '../../../sandbox/aws/inventory.ts';
+import type { LoggedCall } from '../../../sandbox/aws/proxy/call-log.ts';
+import type { InventoryItem } from '../../../sandbox/aws/proxy/inventory.ts';
 import { endState, withoutDrawn, type EndState } from './end-state.ts';
 import type { Laboratory } from './laboratory.ts';
 

@@ -1,5 +1,5 @@
 /** Runs the operations of a scenario, phase after phase, in one way of being disturbed, and compares with a run that was not. */
-import type { FaultInput } from '../../../sandbox/aws/faults.ts';
+import type { FaultInput } from '../../../sandbox/aws/proxy/faults.ts';
 import { differences, SURPLUS, withoutDrawn } from './end-state.ts';
 import type { Laboratory } from './laboratory.ts';
 import { restore } from './restore.ts';

@@ -1,11 +1,11 @@
 /** Steps of a service on a zone: it comes, another version takes its place, it goes. */
-import { readGround } from '../../../clients/services/ground.ts';
+import { readGround } from '../../../clients/services/zone-state.ts';
 import { sendServices } from '../../../clients/services/send-services.ts';
 import { withAws } from '../../../connections/aws.ts';
-import { planApply } from '../../../domain/services/apply.ts';
-import { planRoll, rollOptionsSchema } from '../../../domain/services/roll.ts';
-import { serviceSchema, type ServiceSpec } from '../../../domain/services/service.ts';
-import { servicesText, type ServicesSpec } from '../../../domain/services/spec.ts';
+import { planApply } from '../../../domain/services/plan/apply.ts';
+import { planRoll, rollOptionsSchema } from '../../../domain/services/plan/roll.ts';
+import { serviceSchema, type ServiceSpec } from '../../../domain/services/spec/service.ts';
+import { servicesText, type ServicesSpec } from '../../../domain/services/spec/spec.ts';
 import type { Laboratory } from './laboratory.ts';
 import { startOn, type StartOnZone, type ZoneStep } from './zone-start.ts';
 

@@ -2,8 +2,8 @@
 import type { Client } from '@temporalio/client';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../../activities/cloud/clients.ts';
-import type { EffectInput } from '../../../activities/frame/effect-types.ts';
+import { connect } from '../../../activities/cloud/aws/clients.ts';
+import type { EffectInput } from '../../../activities/runtime/handler-types.ts';
 import { createActivities, createPkiActivities } from '../../../activities/index.ts';
 import { DnsLookup } from '../../../connections/dns-lookup.ts';
 import type { Kind } from '../../../domain/resources/index.ts';

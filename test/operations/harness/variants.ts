@@ -1,8 +1,8 @@
 /** What tests put around the activities of a worker. */
-import { connect } from '../../../activities/cloud/clients.ts';
+import { connect } from '../../../activities/cloud/aws/clients.ts';
 import { permitsOf, fenceReader } from '../../../activities/cloud/fences.ts';
-import { effectActivities } from '../../../activities/frame/effect.ts';
-import { vpcEffect } from '../../../activities/effects/vpc.ts';
+import { effectActivities } from '../../../activities/runtime/handler-activities.ts';
+import { vpcEffect } from '../../../activities/network/vpc-handlers.ts';
 import type { ZonewrightContext } from '../../../connections/contexts.ts';
 import { settings, type AnyActivities } from '../../../workers/host.ts';
 import { mapped, twice } from './twice.ts';

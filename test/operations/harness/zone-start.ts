@@ -2,7 +2,7 @@
 import { withAws } from '../../../connections/aws.ts';
 import { readManifest } from '../../../clients/zones/manifests.ts';
 import type { OperationType } from '../../../domain/operations.ts';
-import type { ZoneManifest } from '../../../domain/zone/manifest.ts';
+import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import type { Laboratory } from './laboratory.ts';
 import type { Start } from './run.ts';
 

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { withAws } from '../../../connections/aws.ts';
 import { listObjects, readDocument } from '../../../connections/zone-store.ts';
 import { readManifest } from '../../../clients/zones/manifests.ts';
-import { servicesRecordKey, servicesRecordSchema } from '../../../domain/services/record.ts';
+import { servicesRecordKey, servicesRecordSchema } from '../../../domain/services/state/record.ts';
 import { inside, kubectl, machinesOf, type Machine } from '../../system/machines.ts';
 import { until } from '../../system/until.ts';
 import { withoutDrawn, type EndState } from './end-state.ts';

@@ -1,8 +1,8 @@
 /** How a volume is looked up, made and unmade: all that a kind needs besides what it is. */
 import { CreateVolumeCommand, DeleteVolumeCommand, DescribeVolumesCommand } from '@aws-sdk/client-ec2';
 import type { z } from 'zod';
-import { unlessGone } from '../../../activities/cloud/cloud-errors.ts';
-import type { Clients } from '../../../activities/cloud/clients.ts';
+import { unlessGone } from '../../../activities/cloud/aws/errors.ts';
+import type { Clients } from '../../../activities/cloud/aws/clients.ts';
 import {
   foundByTags,
   given,
@@ -11,8 +11,8 @@ import {
   scopeFilters,
   tagAtCreation,
   tagsOf,
-} from '../../../activities/cloud/tags.ts';
-import type { Effect } from '../../../activities/frame/effect-types.ts';
+} from '../../../activities/cloud/aws/tags.ts';
+import type { Effect } from '../../../activities/runtime/handler-types.ts';
 import type { volume } from './volume.ts';
 
 type Plan = z.output<typeof volume.plan>;

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { operationInput } from '../../../domain/operations/row.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
-import { runOperation } from '../../../workflows/frame/run-operation.ts';
-import { applyPlan } from '../../../workflows/frame/steps.ts';
+import { runOperation } from '../../../workflows/runtime/run-operation.ts';
+import { applyPlan } from '../../../workflows/runtime/steps.ts';
 import { toyRowOf } from '../../workflows/toys-row.ts';
 import { VOLUME } from './volume.ts';
 

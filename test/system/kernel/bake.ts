@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { bundleAgents } from '../../../clients/recipes/bundle-agents.ts';
 import { packRecipe } from '../../../clients/recipes/pack.ts';
 import { uploadRecipe } from '../../../clients/recipes/upload.ts';
-import { bakeResultKey } from '../../../domain/archive.ts';
+import { bakeResultKey } from '../../../domain/image/archive.ts';
 import { bakeResultSchema } from '../../../domain/image/bake.ts';
 import { BUILTIN_RECIPE } from '../../../domain/recipe.ts';
 import { bakeUserData } from '../../../machine/bake-user-data.ts';

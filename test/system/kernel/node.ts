@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
-import { podActs } from '../../../activities/acts/pods.ts';
+import { podActs } from '../../../activities/node/probe-pod-mutations.ts';
 import { machineKeys, phaseReportSchema, type PhaseReport } from '../../../domain/machine-config.ts';
 import { inActivity } from '../../activities/run-effect.ts';
 import type { Director } from '../../agents/director-fixture.ts';

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { JOINING_TAINT } from '../../../domain/resources/node-admission.ts';
-import { LOCAL_API } from '../../../domain/zone/configuration.ts';
+import { LOCAL_API } from '../../../domain/zone/layout/machine-config.ts';
 
 export interface HollowNode {
   readonly name: string;

@@ -1,0 +1,11 @@
+import type { Route53Client } from '@aws-sdk/client-route-53';
+import type { Dns } from '../../../domain/network/dns.ts';
+import type { NameSources } from '../../../domain/zone/dns/live-records.ts';
+import { orAbsent } from './errors.ts';
+import { recordSetsOf } from './record-sets.ts';
+
+/** Where a worker finds out which names lead to a zone. */
+export const nameSources = (route53: Route53Client, dns: Dns, signal: AbortSignal): NameSources => ({
+  ...{ dns, signal },
+  recordSets: async (hostedZoneId) => (await orAbsent(recordSetsOf(route53, hostedZoneId, signal))) ?? [],
+});

@@ -1,0 +1,144 @@
+/**
+ * Our policy allows deleting, stopping and tagging only resources that have zonewright's tags. A resource that no longer exists
+ * has no tags, so EC2 answers `UnauthorizedOperation` where an administrator would get `….NotFound`. This restores that answer.
+ */
+import {
+  DescribeAddressesCommand,
+  DescribeImagesCommand,
+  DescribeInstancesCommand,
+  DescribeInternetGatewaysCommand,
+  DescribeNatGatewaysCommand,
+  DescribeNetworkAclsCommand,
+  DescribeNetworkInterfacesCommand,
+  DescribeRouteTablesCommand,
+  DescribeSecurityGroupsCommand,
+  DescribeSnapshotsCommand,
+  DescribeSubnetsCommand,
+  DescribeVolumesCommand,
+  DescribeVpcEndpointsCommand,
+  DescribeVpcsCommand,
+  type EC2Client,
+} from '@aws-sdk/client-ec2';
+import { NEEDS_OUR_TAG } from '../../../domain/aws/worker-roles.ts';
+
+/** Describes resources by id and returns an entry for each one that EC2 lists: its state, where EC2 also lists ended ones. */
+type Describe = (ec2: EC2Client, ids: string[]) => Promise<readonly unknown[] | undefined>;
+
+/** By the prefix of the id: the error code for a missing resource, and how to describe it. */
+const TYPES: Readonly<Record<string, readonly [notFound: string, describe: Describe]>> = {
+  i: [
+    'InvalidInstanceID.NotFound',
+    async (ec2, InstanceIds) =>
+      (await ec2.send(new DescribeInstancesCommand({ InstanceIds }))).Reservations?.flatMap(
+        ({ Instances = [] }) => Instances.map(({ State }) => State?.Name),
+      ),
+  ],
+  nat: [
+    'NatGatewayNotFound',
+    async (ec2, NatGatewayIds) =>
+      (await ec2.send(new DescribeNatGatewaysCommand({ NatGatewayIds }))).NatGateways?.map(stateOf),
+  ],
+  vol: [
+    'InvalidVolume.NotFound',
+    async (ec2, VolumeIds) =>
+      (await ec2.send(new DescribeVolumesCommand({ VolumeIds }))).Volumes?.map(stateOf),
+  ],
+  ami: [
+    'InvalidAMIID.NotFound',
+    async (ec2, ImageIds) =>
+      (await ec2.send(new DescribeImagesCommand({ ImageIds, IncludeDisabled: true }))).Images?.map(stateOf),
+  ],
+  vpce: [
+    'InvalidVpcEndpointId.NotFound',
+    async (ec2, VpcEndpointIds) =>
+      (await ec2.send(new DescribeVpcEndpointsCommand({ VpcEndpointIds }))).VpcEndpoints?.map(stateOf),
+  ],
+  snap: [
+    'InvalidSnapshot.NotFound',
+    async (ec2, SnapshotIds) => (await ec2.send(new DescribeSnapshotsCommand({ SnapshotIds }))).Snapshots,
+  ],
+  vpc: [
+    'InvalidVpcID.NotFound',
+    async (ec2, VpcIds) => (await ec2.send(new DescribeVpcsCommand({ VpcIds }))).Vpcs,
+  ],
+  subnet: [
+    'InvalidSubnetID.NotFound',
+    async (ec2, SubnetIds) => (await ec2.send(new DescribeSubnetsCommand({ SubnetIds }))).Subnets,
+  ],
+  igw: [
+    'InvalidInternetGatewayID.NotFound',
+    async (ec2, InternetGatewayIds) =>
+      (await ec2.send(new DescribeInternetGatewaysCommand({ InternetGatewayIds }))).InternetGateways,
+  ],
+  rtb: [
+    'InvalidRouteTableID.NotFound',
+    async (ec2, RouteTableIds) =>
+      (await ec2.send(new DescribeRouteTablesCommand({ RouteTableIds }))).RouteTables,
+  ],
+  acl: [
+    'InvalidNetworkAclID.NotFound',
+    async (ec2, NetworkAclIds) =>
+      (await ec2.send(new DescribeNetworkAclsCommand({ NetworkAclIds }))).NetworkAcls,
+  ],
+  sg: [
+    'InvalidGroup.NotFound',
+    async (ec2, GroupIds) => (await ec2.send(new DescribeSecurityGroupsCommand({ GroupIds }))).SecurityGroups,
+  ],
+  eni: [
+    'InvalidNetworkInterfaceID.NotFound',
+    async (ec2, NetworkInterfaceIds) =>
+      (await ec2.send(new DescribeNetworkInterfacesCommand({ NetworkInterfaceIds }))).NetworkInterfaces,
+  ],
+  eipalloc: [
+    'InvalidAllocationID.NotFound',
+    async (ec2, AllocationIds) => (await ec2.send(new DescribeAddressesCommand({ AllocationIds }))).Addresses,
+  ],
+};
+
+const stateOf = ({ State }: { readonly State?: string | undefined }): string | undefined => State;
+
+/** EC2 lists some resources for a while after their end, possibly without tags. */
+const isEnded = (state: unknown): boolean =>
+  typeof state === 'string' && /^(terminated|deleted|deregistered)$/i.test(state);
+
+/** Makes the client throw `….NotFound` when EC2 refuses a tag-conditioned action on a resource that is gone. */
+export function reportingGone(ec2: EC2Client): EC2Client {
+  ec2.middlewareStack.add(
+    (next, { commandName = '' }) =>
+      async (args) => {
+        try {
+          return await next(args);
+        } catch (error) {
+          const action = `ec2:${commandName.replace(/Command$/, '')}`;
+          if (isUnauthorized(error) && NEEDS_OUR_TAG.test(action)) await mustExist(ec2, args.input, error);
+          throw error;
+        }
+      },
+    { name: 'reportGone', step: 'initialize' },
+  );
+  return ec2;
+}
+
+const isUnauthorized = (error: unknown): error is Error =>
+  error instanceof Error && error.name === 'UnauthorizedOperation';
+
+/** Returns if every resource that the request names exists, or if the caller may not describe it either. */
+async function mustExist(ec2: EC2Client, input: object, refusal: Error): Promise<void> {
+  const named = Object.values(input)
+    .flat()
+    .filter((value) => typeof value === 'string');
+  for (const [prefix, [name, describe]] of Object.entries(TYPES)) {
+    const ids = [...new Set(named.filter((id) => id.startsWith(`${prefix}-`)))];
+    if (ids.length === 0) continue;
+    try {
+      const states = (await describe(ec2, ids)) ?? [];
+      if (states.filter((state) => !isEnded(state)).length >= ids.length) continue;
+    } catch (error) {
+      if (isUnauthorized(error)) return;
+      // Either EC2's own NotFound, or a failure such as throttling, after which the caller tries again.
+      throw error;
+    }
+    const message = `${ids.length > 1 ? 'One of ' : ''}"${ids.join('", "')}" no longer exists`;
+    throw Object.assign(new Error(message, { cause: refusal }), { name, $metadata: { httpStatusCode: 400 } });
+  }
+}

@@ -1,0 +1,148 @@
+/** The ports of a load balancer: each is a target group, its targets, and a listener. */
+import {
+  CreateListenerCommand,
+  CreateTargetGroupCommand,
+  DeleteListenerCommand,
+  DeleteTargetGroupCommand,
+  DeregisterTargetsCommand,
+  DescribeTargetHealthCommand,
+  ModifyTargetGroupAttributesCommand,
+  paginateDescribeListeners,
+  paginateDescribeTargetGroups,
+  RegisterTargetsCommand,
+  type TargetGroup,
+} from '@aws-sdk/client-elastic-load-balancing-v2';
+import { everything } from '../../../domain/pages.ts';
+import type { PlanOf } from '../../../domain/resources/index.ts';
+import type { Clients } from './clients.ts';
+import { orAbsent, unlessGone } from './errors.ts';
+import { given, tagList } from './tags.ts';
+
+type Plan = PlanOf<'load-balancer'>;
+
+export interface BalancedPort {
+  readonly port: number;
+  /** ARNs. */
+  readonly group: string;
+  readonly listener?: string | undefined;
+  /** `initial`, `healthy`, `unhealthy`, `draining` …, by address. */
+  readonly targets: ReadonlyMap<string, string>;
+}
+
+/** The quickest that there is: a target is known to be dead after ten seconds. */
+const CHECKS = {
+  HealthCheckIntervalSeconds: 5,
+  HealthCheckTimeoutSeconds: 4,
+  HealthyThresholdCount: 2,
+  UnhealthyThresholdCount: 2,
+};
+
+/** Name of the load balancer that a group was made for, whether they are joined or not. */
+export const balancerOf = ({ TargetGroupName = '' }: TargetGroup): string =>
+  TargetGroupName.replace(/-\d+$/, '');
+
+export const allGroups = (client: Clients['elb'], abortSignal: AbortSignal): Promise<TargetGroup[]> =>
+  everything(paginateDescribeTargetGroups({ client }, {}, { abortSignal }), (page) => page.TargetGroups);
+
+/** Those that are not on their way out. */
+export const targetsOf = (there: BalancedPort | undefined): string[] =>
+  [...(there?.targets ?? [])].flatMap(([address, state]) => (state.endsWith('draining') ? [] : [address]));
+
+export class BalancedPorts {
+  readonly #client: Clients['elb'];
+  readonly #arn: string;
+  readonly #call: { readonly abortSignal: AbortSignal };
+
+  /** @param arn `…:loadbalancer/net/<name>/<id>` */
+  constructor(client: Clients['elb'], arn: string, abortSignal: AbortSignal) {
+    this.#client = client;
+    this.#arn = arn;
+    this.#call = { abortSignal };
+  }
+
+  async list(): Promise<BalancedPort[]> {
+    const client = this.#client;
+    const pages = paginateDescribeListeners({ client }, { LoadBalancerArn: this.#arn }, this.#call);
+    const listeners = (await orAbsent(everything(pages, (page) => page.Listeners))) ?? [];
+    const groups = await allGroups(client, this.#call.abortSignal);
+    const own = groups.filter((group) => balancerOf(group) === this.#arn.split('/').at(-2));
+    return Promise.all(
+      own.map(async ({ Port, TargetGroupArn }) => {
+        const health = await orAbsent(
+          client.send(new DescribeTargetHealthCommand({ TargetGroupArn }), this.#call),
+        );
+        return {
+          port: given(Port, 'Port'),
+          group: given(TargetGroupArn, 'TargetGroupArn'),
+          listener: listeners.find((one) => one.Port === Port)?.ListenerArn,
+          targets: new Map(
+            health?.TargetHealthDescriptions?.map((one) => [
+              one.Target?.Id ?? '',
+              one.TargetHealth?.State ?? '',
+            ]),
+          ),
+        };
+      }),
+    );
+  }
+
+  /** Adds what is missing. A listener comes last: where there is one, all before it was done. */
+  async open(plan: Plan, tags: Readonly<Record<string, string>>): Promise<void> {
+    const [all, Tags] = [await this.list(), tagList(tags)];
+    for (const Port of plan.ports) {
+      const there = all.find(({ port }) => port === Port);
+      const TargetGroupArn = there?.group ?? (await this.#group(plan, Port, Tags));
+      const Targets = plan.targets.filter((one) => !targetsOf(there).includes(one)).map((Id) => ({ Id }));
+      if (Targets.length > 0)
+        await this.#client.send(new RegisterTargetsCommand({ TargetGroupArn, Targets }), this.#call);
+      if (there?.listener !== undefined) continue;
+      const Attributes = tagList({
+        'preserve_client_ip.enabled': String(plan.showsClients),
+        'load_balancing.cross_zone.enabled': 'true',
+        'deregistration_delay.timeout_seconds': '60',
+      });
+      await this.#client.send(
+        new ModifyTargetGroupAttributesCommand({ TargetGroupArn, Attributes }),
+        this.#call,
+      );
+      const listener = new CreateListenerCommand({
+        LoadBalancerArn: this.#arn,
+        Protocol: 'TCP',
+        Port,
+        Tags,
+        DefaultActions: [{ Type: 'forward', TargetGroupArn }],
+      });
+      await this.#client.send(listener, this.#call);
+    }
+  }
+
+  async #group(
+    { name, vpcId, healthPath }: Plan,
+    Port: number,
+    Tags: ReturnType<typeof tagList>,
+  ): Promise<string> {
+    const command = new CreateTargetGroupCommand({
+      ...{ Name: `${name}-${Port}`, VpcId: vpcId, TargetType: 'ip', Protocol: 'TCP', Port, Tags },
+      ...{ ...CHECKS, HealthCheckProtocol: healthPath ? 'HTTPS' : 'TCP', HealthCheckPath: healthPath },
+    });
+    const { TargetGroups = [] } = await this.#client.send(command, this.#call);
+    return given(TargetGroups[0]?.TargetGroupArn, 'TargetGroupArn');
+  }
+
+  async drain(there: BalancedPort, addresses: readonly string[]): Promise<void> {
+    const Targets = targetsOf(there)
+      .filter((one) => addresses.includes(one))
+      .map((Id) => ({ Id }));
+    if (Targets.length > 0)
+      await this.#client.send(
+        new DeregisterTargetsCommand({ TargetGroupArn: there.group, Targets }),
+        this.#call,
+      );
+  }
+
+  async close({ group, listener }: Pick<BalancedPort, 'group' | 'listener'>): Promise<void> {
+    if (listener !== undefined)
+      await unlessGone(this.#client.send(new DeleteListenerCommand({ ListenerArn: listener }), this.#call));
+    await unlessGone(this.#client.send(new DeleteTargetGroupCommand({ TargetGroupArn: group }), this.#call));
+  }
+}

@@ -1,0 +1,132 @@
+/** Objects of any kind, also of those that no client knows: as `kubectl apply --server-side` does it. */
+import { ApiException } from '@kubernetes/client-node';
+import { fetch } from 'undici';
+import { NotYet } from '../../../domain/errors.ts';
+import { exactJson } from '../../../domain/input/exact-json.ts';
+import { reasonOf } from '../../../domain/failures/failure.ts';
+import {
+  refOf,
+  type KubernetesObject,
+  type ObjectRef,
+} from '../../../domain/zone/kubernetes/initial-resources.ts';
+import { kubernetesStatus, orNoObject } from './errors.ts';
+import { connectionsTo, type KubernetesAccess } from './client.ts';
+import { mayChange } from '../mutation-guard.ts';
+
+/** Whose fields they are, as Kubernetes keeps account of it. */
+const MANAGER = 'zonewright';
+const DELAY_MS = 2_000;
+const STRICT = `fieldManager=${MANAGER}&fieldValidation=Strict`;
+const APPLY_PATCH = 'application/apply-patch+yaml';
+
+/** Server-side apply refuses, with status 500, an object that does not fit its schema exactly. */
+const isUntyped = (error: unknown): boolean =>
+  kubernetesStatus(error) === 500 && (error as Error).message.includes('failed to create typed patch object');
+
+class UnknownKind extends NotYet {}
+
+interface Discovered {
+  readonly resources: readonly {
+    readonly name: string;
+    readonly kind: string;
+    readonly namespaced: boolean;
+  }[];
+}
+
+export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
+  const groups = new Map<string, Promise<Discovered>>();
+  const ask = async (
+    method: 'GET' | 'PATCH' | 'POST' | 'DELETE',
+    path: string,
+    body?: object,
+    contentType = 'application/json',
+  ): Promise<unknown> => {
+    if (method !== 'GET') await mayChange(`${method} ${path.split('?')[0]}`);
+    const answer = await fetch(new URL(path, access.server), {
+      method,
+      signal,
+      dispatcher: connectionsTo(access),
+      ...(body && {
+        body: exactJson(body),
+        headers: { 'content-type': contentType },
+      }),
+    });
+    const text = await answer.text();
+    if (answer.ok) return JSON.parse(text);
+    throw new ApiException(answer.status, text, text, Object.fromEntries(answer.headers));
+  };
+  const groupOf = (apiVersion: string): Promise<Discovered> => {
+    const path = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
+    const known = groups.get(apiVersion) ?? (ask('GET', path) as Promise<Discovered>);
+    groups.set(apiVersion, known);
+    return known;
+  };
+  /** @throws {NotYet} while the API server does not know the kind, whose definition may have come a moment ago */
+  const pathOf = async ({ apiVersion, kind, name, namespace = 'default' }: ObjectRef): Promise<string> => {
+    const group = await groupOf(apiVersion).catch((error: unknown) => {
+      if (error instanceof ApiException && error.code === 404) return { resources: [] };
+      throw error;
+    });
+    const resource = group.resources.find((one) => one.kind === kind && !one.name.includes('/'));
+    if (resource === undefined)
+      throw new UnknownKind(`waiting until the API server knows ${kind} of ${apiVersion}`, DELAY_MS);
+    const prefix = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
+    const scope = resource.namespaced ? `/namespaces/${encodeURIComponent(namespace)}` : '';
+    return `${prefix}${scope}/${resource.name}/${encodeURIComponent(name)}`;
+  };
+  /** @returns false if the object exists already */
+  const create = async (path: string, object: KubernetesObject): Promise<boolean> => {
+    try {
+      await ask('POST', `${path.slice(0, path.lastIndexOf('/'))}?${STRICT}`, object);
+      return true;
+    } catch (error) {
+      if (kubernetesStatus(error) === 409 && (error as Error).message.includes('AlreadyExists')) return false;
+      throw error;
+    }
+  };
+  const apply = async (path: string, object: KubernetesObject): Promise<void> => {
+    try {
+      await ask('PATCH', `${path}?fieldManager=${MANAGER}&force=true`, object, APPLY_PATCH);
+    } catch (error) {
+      if (!isUntyped(error)) throw error;
+      // Plain `kubectl apply` accepts some of these, such as a variable that is set twice, and gets a final answer for the others.
+      if (!(await create(path, object)))
+        await ask('PATCH', `${path}?${STRICT}`, object, 'application/merge-patch+json');
+    }
+  };
+  const writing =
+    (write: (path: string, object: KubernetesObject) => Promise<unknown>) =>
+    async (object: KubernetesObject, namespace: string): Promise<ObjectRef> => {
+      const ref = refOf(object, namespace);
+      const path = await pathOf(ref);
+      try {
+        await write(path, object);
+      } catch (error) {
+        // Its namespace, or what it refers to, comes with another object.
+        if (!(error instanceof ApiException) || error.code !== 404) throw error;
+        throw new NotYet(`waiting until ${ref.kind} "${ref.name}" can be made: ${reasonOf(error)}`, DELAY_MS);
+      }
+      return ref;
+    };
+  return {
+    read: async (ref: ObjectRef): Promise<unknown> => ask('GET', await pathOf(ref)),
+
+    /** Makes an object, or what it says of one that is there. @returns what identifies it */
+    apply: writing(apply),
+
+    /** Leaves an object that exists as it is. */
+    create: writing(create),
+
+    /** Deletes an object and what it owns. @returns whether it is gone yet */
+    remove: async (ref: ObjectRef): Promise<boolean> => {
+      try {
+        const path = await pathOf(ref);
+        await orNoObject(ask('DELETE', `${path}?propagationPolicy=Background`));
+        return (await orNoObject(ask('GET', path))) === undefined;
+      } catch (error) {
+        if (error instanceof UnknownKind) return true;
+        throw error;
+      }
+    },
+  };
+}

@@ -1,0 +1,23 @@
+import type { CoreV1Api, V1ObjectMeta, V1PersistentVolume } from '@kubernetes/client-node';
+import { RECREATABLE_ANNOTATION } from '../../../domain/zone/kubernetes/cluster-resources.ts';
+
+const isDeclared = (metadata?: V1ObjectMeta): boolean =>
+  metadata?.annotations?.[RECREATABLE_ANNOTATION] === 'true';
+
+/** Namespace and name of the claim that a volume is bound to. */
+export const claimOf = ({ spec }: V1PersistentVolume): string | undefined =>
+  spec?.claimRef && `${spec.claimRef.namespace}/${spec.claimRef.name}`;
+
+/** Volumes of which somebody has declared, there or at their claims, that what is on them can be made anew. */
+export async function recreatableVolumes(core: CoreV1Api): Promise<V1PersistentVolume[]> {
+  const [volumes, claims] = await Promise.all([
+    core.listPersistentVolume(),
+    core.listPersistentVolumeClaimForAllNamespaces(),
+  ]);
+  const declared = new Set(
+    claims.items
+      .filter(({ metadata }) => isDeclared(metadata))
+      .map(({ metadata }) => `${metadata?.namespace}/${metadata?.name}`),
+  );
+  return volumes.items.filter((volume) => isDeclared(volume.metadata) || declared.has(claimOf(volume) ?? ''));
+}

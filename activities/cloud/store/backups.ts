@@ -1,0 +1,54 @@
+import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
+import { ZonewrightError } from '../../../domain/errors.ts';
+import { readBackups, type Backup, type BackupStore } from '../../../domain/etcd/catalogue.ts';
+import { isAlreadyThere } from '../aws/errors.ts';
+import { overSeen, putObject, readObject } from './objects.ts';
+import { allPages } from '../../../domain/pages.ts';
+
+/** The part of a bucket that backups are listed from. */
+export const storeOf = (s3: S3Client, bucket: string, signal: AbortSignal): BackupStore => {
+  return {
+    list: (Prefix) =>
+      allPages(async (ContinuationToken) => {
+        const command = new ListObjectsV2Command({ Bucket: bucket, Prefix, ContinuationToken });
+        const page = await s3.send(command, { abortSignal: signal });
+        const items = (page.Contents ?? []).map(({ Key = '', LastModified = new Date() }) => ({
+          key: Key,
+          modifiedAt: LastModified,
+        }));
+        return { items, next: page.NextContinuationToken };
+      }),
+    read: (key) => readObject(s3, { bucket, key }, signal),
+    write: async (key, text, seen) => {
+      try {
+        await putObject(s3, { bucket, key }, text, overSeen(seen), { signal });
+        return true;
+      } catch (error) {
+        if (isAlreadyThere(error)) return false;
+        throw error;
+      }
+    },
+  };
+};
+
+export interface BackupsOf {
+  readonly bucket: string;
+  readonly zone: string;
+}
+
+export interface BackupName extends BackupsOf {
+  readonly backup: string;
+}
+
+/** What is known of one backup of a zone, and the highest revision that the zone's etcd is known to have had. */
+export async function describeBackup(
+  s3: S3Client,
+  { bucket, zone, backup }: BackupName,
+  signal: AbortSignal,
+): Promise<Backup & { readonly seen: readonly string[] }> {
+  const all = await readBackups(storeOf(s3, bucket, signal), zone, Date.now());
+  const found = all.find((one) => one.backup === backup);
+  const seen = all.flatMap(({ snapshot }) => snapshot?.lastRevision ?? []);
+  if (found) return { ...found, seen: seen.toSorted((a, b) => Number(a) - Number(b)).slice(-1) };
+  throw new ZonewrightError('InvalidInput', `Cannot find backup "${backup}" of zone "${zone}"`);
+}

@@ -1,0 +1,20 @@
+import type { S3Client } from '@aws-sdk/client-s3';
+import {
+  ENVIRONMENT_KEY,
+  environmentRecordSchema,
+  type EnvironmentRecord,
+} from '../../../domain/environment.ts';
+import { readStored } from '../../../domain/store/formats.ts';
+import { readObject } from './objects.ts';
+
+/** Where the names of the environment lead; `undefined` where nothing was ever promoted. */
+export async function readEnvironment(
+  s3: S3Client,
+  bucket: string,
+  signal: AbortSignal,
+): Promise<{ readonly record: EnvironmentRecord; readonly etag: string } | undefined> {
+  const object = await readObject(s3, { bucket, key: ENVIRONMENT_KEY }, signal);
+  if (object === undefined) return undefined;
+  const record = readStored(environmentRecordSchema, object.text, `record "${ENVIRONMENT_KEY}"`);
+  return { record, etag: object.etag };
+}

@@ -1,0 +1,35 @@
+import type { S3Client } from '@aws-sdk/client-s3';
+import { ZonewrightError } from '../../../domain/errors.ts';
+import { readStored } from '../../../domain/store/formats.ts';
+import { zoneManifestSchema, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import { GROWING_BYTES, readObject, type ObjectName } from './objects.ts';
+
+export interface StoredManifest {
+  readonly manifest: ZoneManifest;
+  readonly etag: string;
+}
+
+export async function readManifest(
+  s3: S3Client,
+  name: ObjectName,
+  signal: AbortSignal,
+): Promise<StoredManifest | undefined> {
+  const object = await readObject(s3, name, signal, GROWING_BYTES);
+  if (!object) return undefined;
+  const manifest = readStored(zoneManifestSchema, object.text, `manifest "${name.key}"`);
+  return { manifest, etag: object.etag };
+}
+
+/** @throws {ZonewrightError} `InvalidInput` when there is none */
+export async function mustReadManifest(
+  s3: S3Client,
+  name: ObjectName,
+  signal: AbortSignal,
+): Promise<StoredManifest> {
+  const found = await readManifest(s3, name, signal);
+  if (found) return found;
+  throw new ZonewrightError(
+    'InvalidInput',
+    `Cannot find zone: there is no manifest "${name.bucket}/${name.key}"`,
+  );
+}

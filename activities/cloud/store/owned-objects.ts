@@ -1,0 +1,40 @@
+import { HeadObjectCommand, type S3Client } from '@aws-sdk/client-s3';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../../domain/batches.ts';
+import { orAbsent } from '../aws/errors.ts';
+import type { SweepScope } from '../aws/found.ts';
+import { tagsOfMetadata, versionsBelow } from './objects.ts';
+import { inScope } from '../aws/tags.ts';
+
+export interface OwnedObject {
+  readonly key: string;
+  readonly versionId: string;
+  readonly tags: Readonly<Record<string, string>>;
+}
+
+/**
+ * Objects that an operation or zone put, as their metadata say, among those that `isWanted` names. Whoever bears an owner was
+ * put once, so that the newest version of each tells: leases and manifests have thousands.
+ */
+export async function objectsInScope(
+  s3: S3Client,
+  bucket: string,
+  prefix: string,
+  isWanted: (key: string) => boolean,
+  scope: SweepScope,
+  signal: AbortSignal,
+): Promise<OwnedObject[]> {
+  const versions = (await versionsBelow(s3, bucket, prefix, signal)).filter(({ key }) => isWanted(key));
+  // S3 lists the newest of each key first.
+  const newest = new Map(versions.toReversed().map(({ key, versionId }) => [key, versionId]));
+  const look = async ([key, versionId]: readonly [string, string]) => {
+    const command = new HeadObjectCommand({
+      Bucket: bucket,
+      Key: key,
+      ...(versionId === 'null' ? {} : { VersionId: versionId }),
+    });
+    const head = await orAbsent(s3.send(command, { abortSignal: signal }));
+    return { key, versionId, tags: tagsOfMetadata(head?.Metadata) };
+  };
+  return (await pMap(newest, look, SOME_AT_ONCE)).filter(({ tags }) => inScope(scope, tags));
+}

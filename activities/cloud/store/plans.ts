@@ -1,0 +1,96 @@
+import type { S3Client } from '@aws-sdk/client-s3';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../../domain/batches.ts';
+import { ZonewrightError } from '../../../domain/errors.ts';
+import { sha256Hex } from '../../../domain/hash.ts';
+import type { Planned, PlanMade } from '../../../domain/planners.ts';
+import type { StoredText } from '../../../domain/resources/instance.ts';
+import { pageKey, type PageName } from '../../../domain/store/operation-text.ts';
+import { planKey } from '../../../domain/store/plan.ts';
+import { FORMAT_METADATA } from '../../../domain/store/formats.ts';
+import { isAlreadyThere } from '../aws/errors.ts';
+import { GROWING_BYTES, putObject, readObject } from './objects.ts';
+
+/** Where plans are kept, and other texts of operations. */
+export interface PlanStore {
+  readonly bucket: string;
+  readonly read: (key: string, signal: AbortSignal) => Promise<string | undefined>;
+  /** Writes what is not there yet; false when it is there. */
+  readonly write: (key: string, text: string, signal: AbortSignal) => Promise<boolean>;
+}
+
+export const planStore = (s3: S3Client, bucket: string): PlanStore => ({
+  bucket,
+  read: async (key, signal) => (await readObject(s3, { bucket, key }, signal, GROWING_BYTES))?.text,
+  write: async (key, text, signal) => {
+    try {
+      await putObject(s3, { bucket, key }, text, { ifNew: true }, { signal, metadata: FORMAT_METADATA });
+      return true;
+    } catch (error) {
+      if (isAlreadyThere(error)) return false;
+      throw error;
+    }
+  },
+});
+
+/** One page of a text of an operation. @throws {ZonewrightError} `GateFailed` when it is gone */
+export async function mustReadPage(
+  { bucket, read }: PlanStore,
+  page: PageName,
+  signal: AbortSignal,
+): Promise<string> {
+  const key = pageKey(page);
+  const text = await read(key, signal);
+  if (text !== undefined) return text;
+  throw new ZonewrightError('GateFailed', `Cannot read "${bucket}/${key}": it is gone`);
+}
+
+/** All of such a text. */
+export async function mustReadPages(
+  store: PlanStore,
+  text: Omit<PageName, 'page'>,
+  pages: number,
+  signal: AbortSignal,
+): Promise<string> {
+  const read = (page: number) => mustReadPage(store, { ...text, page }, signal);
+  return (await pMap(Array(pages).keys(), read, SOME_AT_ONCE)).join('');
+}
+
+/** The text of the plan that an operation keeps. @throws {ZonewrightError} `GateFailed` when it keeps none */
+export async function mustReadPlan(
+  store: PlanStore,
+  operation: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const key = planKey(operation);
+  const text = await store.read(key, signal);
+  if (text !== undefined) return text;
+  throw new ZonewrightError('GateFailed', `Cannot read plan "${store.bucket}/${key}": it is gone`);
+}
+
+/** The same as a plan. */
+export const readPlan = async <T extends Planned>(
+  store: PlanStore,
+  operation: string,
+  signal: AbortSignal,
+): Promise<PlanMade<T>> => JSON.parse(await mustReadPlan(store, operation, signal)) as PlanMade<T>;
+
+/**
+ * A text that a plan holds, or says where it lies.
+ *
+ * @throws {ZonewrightError} `GateFailed` when it is not there, or another than was planned
+ */
+export async function textOf(
+  s3: S3Client,
+  planned: string | StoredText,
+  signal: AbortSignal,
+): Promise<string> {
+  if (typeof planned === 'string') return planned;
+  const { bucket, key, sha256 } = planned;
+  const found = await readObject(s3, { bucket, key }, signal);
+  if (found !== undefined && sha256Hex(found.text) === sha256) return found.text;
+  throw new ZonewrightError(
+    'GateFailed',
+    `Cannot use "${bucket}/${key}": it is ${found === undefined ? 'gone' : 'not what was planned'}`,
+  );
+}

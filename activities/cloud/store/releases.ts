@@ -1,0 +1,65 @@
+/** Reads which release each machine of a zone runs. Clients use clients/zones/releases.ts. */
+import { paginateDescribeImages } from '@aws-sdk/client-ec2';
+import { everything } from '../../../domain/pages.ts';
+import { mustBeServed, type OperationOn } from '../../../domain/zone/state/border-needs.ts';
+import { manifestKey, type ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import {
+  findReleases,
+  mustNotBeOutdated,
+  type MachineRelease,
+  type ReleaseSources,
+  type Tags,
+} from '../../../domain/zone/state/releases.ts';
+import type { Clients } from '../aws/clients.ts';
+import { readManifest } from './manifests.ts';
+import { readObject } from './objects.ts';
+import { tagsOf } from '../aws/tags.ts';
+
+/** @param role only the machines of this role */
+export function machineReleases(
+  { ec2, s3 }: Pick<Clients, 'ec2' | 's3'>,
+  manifest: Pick<ZoneManifest, 'made'>,
+  signal: AbortSignal,
+  role?: string,
+): Promise<MachineRelease[]> {
+  const sources: ReleaseSources = {
+    imageTags: (ids) => imageTags(ec2, ids, signal),
+    text: async (name) => (await readObject(s3, name, signal))?.text,
+  };
+  return findReleases(manifest, sources, role);
+}
+
+/** @throws {ZonewrightError} `Conflict` if a border of the zone is too old for the operation */
+export async function mustHaveBordersFor(
+  clients: Pick<Clients, 'ec2' | 's3'>,
+  { bucket, zone }: { readonly bucket: string; readonly zone: string },
+  operation: OperationOn,
+  signal: AbortSignal,
+): Promise<void> {
+  const found = await readManifest(clients.s3, { bucket, key: manifestKey(zone) }, signal);
+  if (found === undefined) return;
+  const { manifest } = found;
+  await mustBeServed(manifest, operation, () => machineReleases(clients, manifest, signal, 'border'));
+}
+
+/** @throws {InvalidInput} if machines of one of these images could not join */
+export async function mustHaveUsableImages(
+  { ec2 }: Pick<Clients, 'ec2'>,
+  zone: string,
+  imageIds: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  if (imageIds.length > 0) mustNotBeOutdated(zone, await imageTags(ec2, imageIds, signal));
+}
+
+async function imageTags(
+  ec2: Clients['ec2'],
+  ids: readonly string[],
+  signal: AbortSignal,
+): Promise<Map<string, Tags>> {
+  // A filter, because `ImageIds` fails the whole request if one image has been deregistered.
+  const Filters = [{ Name: 'image-id', Values: [...ids] }];
+  const pages = paginateDescribeImages({ client: ec2 }, { Filters }, { abortSignal: signal });
+  const images = await everything(pages, (page) => page.Images);
+  return new Map(images.map(({ ImageId = '', Tags }) => [ImageId, tagsOf(Tags)]));
+}

@@ -1,0 +1,68 @@
+/** Initial resources as the client has put them into the zone store. */
+import type { S3Client } from '@aws-sdk/client-s3';
+import { Context } from '@temporalio/activity';
+import { hash } from 'node:crypto';
+import { ZonewrightError } from '../../../domain/errors.ts';
+import { parseExactJson } from '../../../domain/input/exact-json.ts';
+import {
+  MAX_RENDERED_BYTES,
+  renderedKey,
+  type KubernetesObject,
+} from '../../../domain/zone/kubernetes/initial-resources.ts';
+import type { RenderedDocument, Stage } from '../../../domain/zone/kubernetes/resource-stages.ts';
+import { readObject } from './objects.ts';
+
+/** @throws {ZonewrightError} `GateFailed` unless it is exactly what was planned */
+export async function readRendered(s3: S3Client, bucket: string, digest: string): Promise<RenderedDocument> {
+  const name = { bucket, key: renderedKey(digest) };
+  const found = await readObject(s3, name, Context.current().cancellationSignal, MAX_RENDERED_BYTES);
+  if (found === undefined || hash('sha256', found.text) !== digest) {
+    const why = found === undefined ? 'it is gone' : 'it is not what was planned';
+    throw new ZonewrightError('GateFailed', `Cannot use "${bucket}/${name.key}": ${why}`);
+  }
+  return parseExactJson(found.text) as RenderedDocument;
+}
+
+/** All that a history holds of the objects of a stage. */
+export interface StageRef {
+  readonly bucket: string;
+  readonly digest: string;
+  readonly stage: number;
+}
+
+export interface StagedObject {
+  readonly object: KubernetesObject;
+  /** For messages: `Role "scraper" (roles.yaml, line 12)`. */
+  readonly label: string;
+  /** Set if `object` is a placeholder: the position of the real one among the entry's sealed objects. */
+  readonly sealedAt?: number | undefined;
+}
+
+interface LoadedStage {
+  readonly action: Stage['action'];
+  readonly namespace: string;
+  readonly objects: readonly StagedObject[];
+  readonly awaited: readonly StagedObject[];
+}
+
+export async function readStage(s3: S3Client, { bucket, digest, stage }: StageRef): Promise<LoadedStage> {
+  const { namespace, objects, origins = [], stages = [], sealed } = await readRendered(s3, bucket, digest);
+  const found = stages[stage];
+  if (found === undefined)
+    throw new ZonewrightError(
+      'GateFailed',
+      `Cannot use "${bucket}/${renderedKey(digest)}": it has no stage ${stage}`,
+    );
+  const sealedPositions = new Map(sealed?.objects.map((at, position) => [at, position]));
+  const load = (at: number): StagedObject => {
+    const object = objects[at] as KubernetesObject;
+    const label = `${object.kind} "${object.metadata.name}" (${origins[at]})`;
+    return { object, label, sealedAt: sealedPositions.get(at) };
+  };
+  return {
+    action: found.action,
+    namespace,
+    objects: found.objects.map(load),
+    awaited: found.awaited.map(load),
+  };
+}

@@ -1,0 +1,61 @@
+/** What the zone store keeps of schedules and watches, which live in Temporal. */
+import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
+import pMap from 'p-map';
+import { SOME_AT_ONCE } from '../../../domain/batches.ts';
+import { allPages } from '../../../domain/pages.ts';
+import { keptScheduleSchema, SCHEDULES_FOLDER, type KeptSchedule } from '../../../domain/schedules.ts';
+import { readStored, skipUnreadable, type OnUnreadable } from '../../../domain/store/formats.ts';
+import { keptWatchSchema, watchKey, type KeptWatch } from '../../../domain/zone/operations/watch.ts';
+import { readObject, type ObjectName } from './objects.ts';
+
+/** With what a zone is watched; undefined where nobody watches it. */
+export async function readWatch(
+  s3: S3Client,
+  bucket: string,
+  zone: string,
+  signal: AbortSignal,
+): Promise<KeptWatch | undefined> {
+  const name = { bucket, key: watchKey(zone) };
+  const object = await readObject(s3, name, signal);
+  if (object === undefined) return undefined;
+  const watch = readStored(keptWatchSchema, object.text, `watch "${name.key}"`);
+  // The watch is a workflow input and part of the plan of `zone adopt`, whose hash must not depend on the format number.
+  Reflect.deleteProperty(watch, 'format');
+  return watch;
+}
+
+/** Schedules that are about one of these, in the order of their ids. @param about zones and environments */
+export async function readSchedules(
+  s3: S3Client,
+  bucket: string,
+  about: readonly string[],
+  signal: AbortSignal,
+  onUnreadable: OnUnreadable,
+): Promise<KeptSchedule[]> {
+  const keys = await allPages<string>(async (ContinuationToken) => {
+    const command = new ListObjectsV2Command({
+      ...{ Bucket: bucket, Prefix: SCHEDULES_FOLDER },
+      ...(ContinuationToken ? { ContinuationToken } : {}),
+    });
+    const page = await s3.send(command, { abortSignal: signal });
+    return { items: (page.Contents ?? []).map(({ Key = '' }) => Key), next: page.NextContinuationToken };
+  });
+  const all = await pMap(
+    keys,
+    async (key) => {
+      const schedule = await skipUnreadable(readSchedule(s3, { bucket, key }, signal), onUnreadable);
+      return schedule !== undefined && about.includes(schedule.zone) ? [schedule] : [];
+    },
+    SOME_AT_ONCE,
+  );
+  return all.flat().toSorted((a, b) => a.id.localeCompare(b.id));
+}
+
+async function readSchedule(
+  s3: S3Client,
+  name: ObjectName,
+  signal: AbortSignal,
+): Promise<KeptSchedule | undefined> {
+  const object = await readObject(s3, name, signal);
+  return object && readStored(keptScheduleSchema, object.text, `schedule "${name.key}"`);
+}

@@ -1,0 +1,62 @@
+import type { S3Client } from '@aws-sdk/client-s3';
+import { parse } from '../../../domain/input/parse.ts';
+import { readStored } from '../../../domain/store/formats.ts';
+import {
+  servicesRecordKey,
+  servicesRecordSchema,
+  type ServicesRecord,
+} from '../../../domain/services/state/record.ts';
+import { ZonewrightError } from '../../../domain/errors.ts';
+import { sha256Hex } from '../../../domain/hash.ts';
+import { groundOf, type ServicesGround } from '../../../domain/services/plan/zone-state.ts';
+import { servicesKey, servicesSchema, type ServicesSpec } from '../../../domain/services/spec/spec.ts';
+import { manifestKey } from '../../../domain/zone/state/manifest.ts';
+import { mustReadManifest } from './manifests.ts';
+import { GROWING_BYTES, readObject } from './objects.ts';
+
+export interface ServicesName {
+  readonly bucket: string;
+  readonly zone: string;
+}
+
+export interface StoredServices {
+  readonly record: ServicesRecord;
+  readonly etag: string;
+}
+
+/** The manifest of a zone, and the record of its services where there is one. */
+export async function readZoneServices(s3: S3Client, { bucket, zone }: ServicesName, signal: AbortSignal) {
+  const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
+  const key = servicesRecordKey(zone);
+  const found = await readObject(s3, { bucket, key }, signal, GROWING_BYTES);
+  const stored: StoredServices | undefined = found && {
+    record: readStored(servicesRecordSchema, found.text, `record "${key}"`),
+    etag: found.etag,
+  };
+  return { manifest, stored };
+}
+
+/** What plans about services need of their zone. @throws {ZonewrightError} `Conflict` unless it is active */
+export async function readActiveGround(
+  s3: S3Client,
+  name: ServicesName,
+  signal: AbortSignal,
+): Promise<ServicesGround> {
+  const { manifest, stored } = await readZoneServices(s3, name, signal);
+  if (manifest.state === 'active') return groundOf(manifest, stored?.record);
+  throw new ZonewrightError('Conflict', `Cannot change services of "${name.zone}": it is ${manifest.state}`);
+}
+
+/** Services that somebody has sent, as they are to be. */
+export async function mustReadServices(
+  s3: S3Client,
+  { bucket, services }: { readonly bucket: string; readonly services: string },
+  signal: AbortSignal,
+): Promise<ServicesSpec> {
+  const key = servicesKey(services);
+  const found = await readObject(s3, { bucket, key }, signal, GROWING_BYTES);
+  if (found !== undefined && sha256Hex(found.text) === services)
+    return parse(servicesSchema, JSON.parse(found.text), `"${key}"`);
+  const what = found === undefined ? 'there are none' : 'they are not what their name says';
+  throw new ZonewrightError('InvalidInput', `Cannot read services "${bucket}/${key}": ${what}`);
+}

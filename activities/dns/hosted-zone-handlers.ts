@@ -1,0 +1,177 @@
+import {
+  ChangeTagsForResourceCommand,
+  CreateHostedZoneCommand,
+  CreateReusableDelegationSetCommand,
+  DeleteHostedZoneCommand,
+  GetHostedZoneCommand,
+  ListHostedZonesByNameCommand,
+  ListReusableDelegationSetsCommand,
+  paginateListHostedZones,
+  type DelegationSet,
+  type HostedZone,
+  type ListHostedZonesByNameCommandInput,
+  type Route53Client,
+  type VPCRegion,
+} from '@aws-sdk/client-route-53';
+import { batchesOf } from '../../domain/batches.ts';
+import { allPages, everything } from '../../domain/pages.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import type { Owner } from '../../domain/resources/resource.ts';
+import type { Changes } from '../../domain/zone/spec/tags.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
+import { deleteAllRecords } from '../cloud/aws/record-sets.ts';
+import { differences, given, inScope, leftoverOf } from '../cloud/aws/tags.ts';
+import type { Effect } from '../runtime/handler-types.ts';
+
+type Ref = RefOf<'hosted-zone'>;
+
+/**
+ * Zones of one name may be many; ours is the one whose caller reference is the step's token. Route 53 takes no tags at
+ * creation, so the comment names the owner, too: sweeps read it.
+ */
+export function hostedZoneEffect({ route53 }: Pick<Clients, 'route53'>): Effect<PlanOf<'hosted-zone'>, Ref> {
+  const details = async (Id: string, signal: AbortSignal) =>
+    orAbsent(route53.send(new GetHostedZoneCommand({ Id }), { abortSignal: signal }));
+  return {
+    async describe(plan, { token, signal }) {
+      const named = await zonesNamed(route53, `${plan.domain}.`, signal);
+      const answers = await Promise.all(named.map(({ Id }) => details(given(Id, 'Id'), signal)));
+      return answers.flatMap((answer) => {
+        const { HostedZone: zone, DelegationSet: set, VPCs = [] } = answer ?? {};
+        // Each VPC may have a private one of this name.
+        const isHere = plan.vpc
+          ? VPCs.some(({ VPCId }) => VPCId === plan.vpc?.id)
+          : !zone?.Config?.PrivateZone;
+        if (!zone || !(isHere || zone.CallerReference === token)) return [];
+        const setId = set?.Id?.split('/').at(-1);
+        return {
+          ref: { id: idOf(zone), nameServers: serversOf(set?.NameServers) },
+          owned: zone.CallerReference === token,
+          attempt: 0,
+          mismatch: differences({ 'delegation set': [setId, plan.delegationSetId] }),
+        };
+      });
+    },
+
+    async create(plan, { owner, token, signal }) {
+      const command = new CreateHostedZoneCommand({
+        Name: plan.domain,
+        CallerReference: token,
+        DelegationSetId: plan.delegationSetId,
+        VPC: plan.vpc && { VPCId: plan.vpc.id, VPCRegion: plan.vpc.region as VPCRegion },
+        HostedZoneConfig: { Comment: ownerComment(owner), ...(plan.vpc && { PrivateZone: true }) },
+      });
+      const { HostedZone, DelegationSet } = await route53.send(command, { abortSignal: signal });
+      return {
+        id: idOf(given(HostedZone, 'HostedZone')),
+        nameServers: serversOf(DelegationSet?.NameServers),
+      };
+    },
+
+    async complete(ref, _plan, { tags, signal }) {
+      await tagHostedZone(route53, ref.id, tags, signal);
+      return ref;
+    },
+
+    /** With whatever records it holds: Route 53 deletes only an empty zone, and without it they answer nobody. */
+    async remove(ref, _plan, { signal }) {
+      await unlessGone(deleteAllRecords(route53, ref.id, signal));
+      await unlessGone(route53.send(new DeleteHostedZoneCommand({ Id: ref.id }), { abortSignal: signal }));
+    },
+
+    async leftovers(scope, { signal }) {
+      const pages = paginateListHostedZones({ client: route53 }, {}, { abortSignal: signal });
+      const zones = await everything(pages, (page) => page.HostedZones);
+      return zones
+        .map((zone) => ({ zone, tags: tagsInComment(zone.Config?.Comment) }))
+        .filter(({ tags }) => inScope(scope, tags))
+        .map(({ zone, tags }) => leftoverOf({ id: idOf(zone), nameServers: [] }, tags));
+    },
+  };
+}
+
+/** Zones are listed in the order of their names, from the one that is asked for. */
+async function zonesNamed(route53: Route53Client, name: string, signal: AbortSignal): Promise<HostedZone[]> {
+  const zones = await allPages<HostedZone, ListHostedZonesByNameCommandInput>(
+    async (from = { DNSName: name }) => {
+      const page = await route53.send(new ListHostedZonesByNameCommand(from), { abortSignal: signal });
+      const { NextDNSName: DNSName, NextHostedZoneId: HostedZoneId } = page;
+      const goesOn = page.IsTruncated === true && DNSName === name;
+      return { items: page.HostedZones ?? [], next: goesOn ? { DNSName, HostedZoneId } : undefined };
+    },
+  );
+  return zones.filter(({ Name }) => Name === name);
+}
+
+/** `zonewright:operation=… zonewright:zone=…`: 256 characters at most, so what a sweep asks for comes first. */
+const ownerComment = ({ operation, zone, environment, step }: Owner): string =>
+  Object.entries({ operation, zone, environment, step })
+    .filter(([, value]) => value !== undefined)
+    .map(([key, value]) => `zonewright:${key}=${value}`)
+    .join(' ')
+    .slice(0, 256);
+
+const tagsInComment = (comment = ''): Record<string, string> =>
+  Object.fromEntries(
+    comment.split(' ').map((pair) => [pair.split('=')[0] ?? '', pair.split('=').slice(1).join('=')]),
+  );
+
+const idOf = (zone: HostedZone): string => given(zone.Id, 'Id').split('/').at(-1) ?? '';
+const serversOf = (names: readonly string[] = []): string[] =>
+  names.map((name) => name.replace(/\.$/, '')).toSorted();
+
+/** Ten at a time: https://docs.aws.amazon.com/Route53/latest/APIReference/API_ChangeTagsForResource.html */
+export async function tagHostedZone(
+  route53: Clients['route53'],
+  ResourceId: string,
+  tags: Changes,
+  abortSignal: AbortSignal,
+): Promise<void> {
+  for (const some of batchesOf(Object.entries(tags), 10)) {
+    const AddTags = some.flatMap(([Key, Value]) => (Value === null ? [] : [{ Key, Value }]));
+    const RemoveTagKeys = some.flatMap(([key, value]) => (value === null ? [key] : []));
+    const command = new ChangeTagsForResourceCommand({
+      ...{ ResourceType: 'hostedzone', ResourceId },
+      ...(AddTags.length === 0 ? {} : { AddTags }),
+      ...(RemoveTagKeys.length === 0 ? {} : { RemoveTagKeys }),
+    });
+    await route53.send(command, { abortSignal });
+  }
+}
+
+/** The one of the account, whoever made it. */
+export const delegationSetEffect = ({
+  route53,
+}: Pick<Clients, 'route53'>): Effect<PlanOf<'delegation-set'>, RefOf<'delegation-set'>> => ({
+  shared: true,
+
+  async describe(plan, { signal }) {
+    const sets = await allPages(async (Marker) => {
+      const command = new ListReusableDelegationSetsCommand(Marker ? { Marker } : {});
+      const page = await route53.send(command, { abortSignal: signal });
+      return { items: page.DelegationSets ?? [], next: page.IsTruncated ? page.NextMarker : undefined };
+    });
+    return sets
+      .filter(({ CallerReference }) => CallerReference === plan.callerReference)
+      .map((set) => ({ ref: refOf(set), owned: true, attempt: 0, mismatch: [] }));
+  },
+
+  async create(plan, { signal }) {
+    const command = new CreateReusableDelegationSetCommand({ CallerReference: plan.callerReference });
+    const { DelegationSet } = await route53.send(command, { abortSignal: signal });
+    return refOf(given(DelegationSet, 'DelegationSet'));
+  },
+
+  /** Nothing: parents delegate to its name servers, and a new set would have others. */
+  async remove() {},
+
+  /** Shared by all zones of the account, so it is nobody's leftover. */
+  leftovers: () => Promise.resolve([]),
+});
+
+/** Without the prefix `/delegationset/`, which requests take or leave. */
+const refOf = (set: DelegationSet): RefOf<'delegation-set'> => ({
+  id: given(set.Id, 'Id').split('/').at(-1) ?? '',
+  nameServers: (set.NameServers ?? []).map((name) => name.replace(/\.$/, '')).toSorted(),
+});

@@ -1,0 +1,155 @@
+import { isDeepStrictEqual } from 'node:util';
+import { HeadObjectCommand } from '@aws-sdk/client-s3';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
+import { readRetention } from '../../domain/etcd/retention-record.ts';
+import { BUMP_METADATA, machineKeys } from '../../domain/machine-config.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import { storeOf } from '../cloud/store/backups.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { orAbsent } from '../cloud/aws/errors.ts';
+import { COPY_PART_BYTES, copyVersion } from '../cloud/store/multipart-copy.ts';
+import {
+  attemptOfObject,
+  deleteVersion,
+  metadataOf,
+  ownsObject,
+  putObject,
+  readObject,
+  tagsOfMetadata,
+  versionsBelow,
+} from '../cloud/store/objects.ts';
+import { objectsInScope } from '../cloud/store/owned-objects.ts';
+import { differences, leftoverOf } from '../cloud/aws/tags.ts';
+import { abortUploads } from '../cloud/store/upload.ts';
+import type { Effect } from '../runtime/handler-types.ts';
+import type { StoreSettings } from '../store/document-handler.ts';
+
+/**
+ * Its claim is the first thing in the folder and says whose it is; what else comes to lie there is written by the
+ * zone's own worker, which may not delete.
+ */
+export const etcdBackupEffect = (
+  { s3 }: Pick<Clients, 's3'>,
+  { bucket: store }: StoreSettings,
+): Effect<PlanOf<'etcd-backup'>, RefOf<'etcd-backup'>> => ({
+  async describe({ bucket, folder, claim }, { owner, signal }) {
+    const object = await readObject(s3, { bucket, key: backupKeys(folder).claim }, signal);
+    if (!object) return [];
+    const isClaim = isDeepStrictEqual(JSON.parse(object.text), claim);
+    return [
+      {
+        ref: { id: folder },
+        owned: ownsObject(owner, object),
+        attempt: attemptOfObject(object),
+        mismatch: isClaim ? [] : ['its claim is not as planned'],
+      },
+    ];
+  },
+
+  async create({ bucket, folder, claim }, { tags, signal }) {
+    const name = { bucket, key: backupKeys(folder).claim };
+    await putObject(s3, name, JSON.stringify(claim), { ifNew: true }, { tags, signal });
+    return { id: folder };
+  },
+
+  async remove({ id }, plan, { signal }) {
+    const bucket = plan?.bucket ?? store;
+    const [zone = '', , backup = ''] = id.split('/').slice(-4);
+    const pin = (await readRetention(storeOf(s3, bucket, signal), zone)).pins[backup];
+    if (pin !== undefined)
+      throw new ZonewrightError('Conflict', `Cannot remove backup "${backup}": ${pin.actor} has pinned it`);
+    await removeBackup(s3, bucket, id, signal);
+  },
+
+  /** Of an operation only: backups outlive the zone that they are of. What somebody pinned is no leftover. */
+  async leftovers(scope, { signal }) {
+    if (!('operation' in scope) || scope.zone === undefined) return [];
+    const { pins } = await readRetention(storeOf(s3, store, signal), scope.zone);
+    if (pins[scope.operation] !== undefined) return [];
+    const folder = backupFolder(scope.zone, scope.operation);
+    const versions = await versionsBelow(s3, store, folder, signal);
+    return versions.length === 0 ? [] : [{ id: folder, ref: { id: folder }, operation: scope.operation }];
+  },
+});
+
+/** Removes everything of a backup, the record first: what a crash leaves of it is then no backup any more. */
+export async function removeBackup(
+  s3: Clients['s3'],
+  bucket: string,
+  folder: string,
+  signal: AbortSignal,
+): Promise<void> {
+  await abortUploads(s3, bucket, folder, signal);
+  const { record, claim } = backupKeys(folder);
+  const rank = (key: string): number => (key === record ? 0 : key === claim ? 2 : 1);
+  const versions = await versionsBelow(s3, bucket, folder, signal);
+  for (const { key, versionId } of versions.toSorted((a, b) => rank(a.key) - rank(b.key))) {
+    await deleteVersion(s3, { bucket, key }, versionId, signal);
+  }
+}
+
+type Plan = PlanOf<'snapshot-copy'>;
+
+const keyOf = ({ roleId, instanceId, storePrefix }: Plan): string =>
+  machineKeys(`${roleId}:${instanceId}`, storePrefix).snapshot;
+
+/**
+ * S3 copies by itself. What it copies in one call it hashes, and that must be what was proven; of a larger one it has no hash of
+ * the whole, and the machine, which looks at that before it restores anything, is the first to know.
+ */
+export const snapshotCopyEffect = (
+  { s3 }: Pick<Clients, 's3'>,
+  { bucket: store }: StoreSettings,
+  partBytes = COPY_PART_BYTES,
+): Effect<Plan, RefOf<'snapshot-copy'>> => ({
+  async describe(plan, { owner, signal }) {
+    const Key = keyOf(plan);
+    const command = new HeadObjectCommand({ Bucket: plan.bucket, Key, ChecksumMode: 'ENABLED' });
+    const head = await orAbsent(s3.send(command, { abortSignal: signal }));
+    if (head === undefined) return [];
+    const tags = tagsOfMetadata(head.Metadata);
+    return [
+      {
+        ref: { id: Key, versionId: head.VersionId ?? 'null' },
+        owned: ownsObject(owner, { tags }),
+        attempt: attemptOfObject({ tags }),
+        mismatch: differences({
+          ...(plan.bytes > partBytes ? {} : { 'SHA-256': [hex(head.ChecksumSHA256), plan.sha256] }),
+          bytes: [String(head.ContentLength), String(plan.bytes)],
+          bump: [head.Metadata?.[BUMP_METADATA], String(plan.bumpRevision)],
+        }),
+      },
+    ];
+  },
+
+  async create(plan, { tags, signal }) {
+    const { bucket, from, sha256, bytes, bumpRevision } = plan;
+    const to = { bucket, key: keyOf(plan) };
+    if (bytes > partBytes) await abortUploads(s3, bucket, to.key, signal);
+    const metadata = { ...metadataOf(tags), [BUMP_METADATA]: String(bumpRevision) };
+    const source = { ...from, bucket, bytes };
+    const { versionId, ...copy } = await copyVersion(s3, source, to, { metadata, signal, partBytes });
+    const copied = hex(copy.sha256);
+    if (copy.sha256 === undefined || copied === sha256) return { id: to.key, versionId };
+    await deleteVersion(s3, to, versionId, signal);
+    throw new ZonewrightError(
+      'GateFailed',
+      `Version ${from.versionId} of "${from.key}" has SHA-256 ${copied || 'unknown'}, expected ${sha256}`,
+    );
+  },
+
+  async remove({ id, versionId }, plan, { signal }) {
+    const bucket = plan?.bucket ?? store;
+    await abortUploads(s3, bucket, id, signal);
+    await deleteVersion(s3, { bucket, key: id }, versionId, signal);
+  },
+
+  async leftovers(scope, { signal }) {
+    const isCopy = (key: string) => key.endsWith('/restore.db');
+    const mine = await objectsInScope(s3, store, 'machines/', isCopy, scope, signal);
+    return mine.map(({ key, versionId, tags }) => leftoverOf({ id: key, versionId }, tags));
+  },
+});
+
+const hex = (base64 = ''): string => Buffer.from(base64, 'base64').toString('hex');

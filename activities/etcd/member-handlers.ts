@@ -1,0 +1,218 @@
+import type { Etcd3 } from 'etcd3';
+import { z } from 'zod';
+import { AGENTS } from '../../domain/agents.ts';
+import type { DiscoveryUser } from '../../domain/discovery/access.ts';
+import { borderKey, memberKey, nodePrefix, nodeRouterKey, routerKey } from '../../domain/discovery/keys.ts';
+import { borderSchema, memberSchema } from '../../domain/discovery/values.ts';
+import { NotYet, ZonewrightError } from '../../domain/errors.ts';
+import { projectChange } from '../../domain/etcd/quorum.ts';
+import { discoveryUsers } from '../../domain/machines/agent.ts';
+import { nodeName } from '../../domain/pki/facts.ts';
+import type { MemberOf } from '../../domain/resources/etcd-member.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import type { Owner } from '../../domain/resources/resource.ts';
+import { ensureUser, removeUser, withDiscovery } from '../cloud/etcd/discovery.ts';
+import {
+  examineMembers,
+  listMembers,
+  memberAt,
+  removeMember,
+  requireProjection,
+  withEtcd,
+} from '../cloud/etcd/members.ts';
+import type { EtcdAccess, EtcdOf } from '../cloud/etcd/client.ts';
+import type { Found } from '../cloud/aws/found.ts';
+import { differences } from '../cloud/aws/tags.ts';
+import type { Effect, EffectSettings } from '../runtime/handler-types.ts';
+
+type Plan = PlanOf<'etcd-member'>;
+type Ref = RefOf<'etcd-member'>;
+
+/** etcd keeps no tags: beside each member that an operation took in lies who did. */
+const ownerKey = (name: string): string => `/zonewright/members/${name}`;
+const ownerSchema = z.object({ operation: z.string() });
+
+/** A learner is a place that its machine, started afterwards, takes: nothing of the old members waits for it. */
+export const etcdMemberEffect = (etcdOf: EtcdOf): Effect<Plan, Ref> => ({
+  describe: (plan, { owner }) => describeMember(etcdOf(plan.cluster), plan, owner),
+
+  async create(plan, { owner, signal }) {
+    const access = etcdOf(plan.cluster);
+    const action = `add etcd member "${plan.name}"`;
+    await requireProjection(
+      access,
+      action,
+      (members) => {
+        const others = Object.fromEntries(members.map(({ name, peerUrls }) => [name, peerUrls[0] ?? '']));
+        const started = Object.fromEntries(Object.entries(others).filter(([name]) => name !== ''));
+        requireCompany(action, started, plan.others);
+        return { change: 'add-learner', name: plan.name, peerUrl: plan.peerUrl };
+      },
+      signal,
+    );
+    return withEtcd(access, action, async (client) => {
+      await client.put(ownerKey(plan.name)).value(JSON.stringify({ operation: owner.operation }));
+      const { member } = await client.cluster.memberAdd({ peerURLs: [plan.peerUrl], isLearner: true });
+      return { id: member.ID };
+    });
+  },
+
+  async remove(_ref, plan, { signal }) {
+    if (plan) await forgetMember(etcdOf(plan.cluster), plan, signal);
+  },
+
+  leftovers: 'with its parent',
+});
+
+function requireCompany(
+  action: string,
+  real: Readonly<Record<string, string>>,
+  planned: Readonly<Record<string, string>>,
+): void {
+  const texts = [real, planned].map((members) =>
+    Object.entries(members)
+      .map(([name, url]) => `${name} (${url})`)
+      .toSorted()
+      .join(', '),
+  );
+  if (texts[0] === texts[1]) return;
+  throw new ZonewrightError(
+    'GateFailed',
+    `Cannot ${action}: it is planned beside ${texts[1] || 'nobody'}; the members are ${texts[0] || 'nobody'}`,
+  );
+}
+
+/** The member at the planned address, with whose it is. */
+async function describeMember(
+  access: EtcdAccess,
+  member: MemberOf,
+  { operation }: Owner,
+): Promise<(Found<Ref> & { readonly isLearner: boolean; readonly started: boolean })[]> {
+  const found = memberAt(await listMembers(access), member);
+  if (!found) return [];
+  const { id, name, started, isLearner } = found;
+  const text = await withEtcd(access, 'read who made a member', (client) =>
+    client.get(ownerKey(member.name)).string(),
+  );
+  const owned = text !== null && ownerSchema.parse(JSON.parse(text)).operation === operation;
+  const mismatch = started ? differences({ name: [name, member.name] }) : [];
+  return [{ ref: { id }, owned, attempt: 0, mismatch, isLearner, started }];
+}
+
+/** Removes a member and forgets who made it. @throws {ZonewrightError} `GateFailed` when quorum would be lost */
+export const forgetMember = (access: EtcdAccess, member: MemberOf, signal: AbortSignal): Promise<void> =>
+  removeMember(access, member, signal, async (client) => {
+    await client.delete().key(ownerKey(member.name));
+  });
+
+type PlanInEtcdVoter = PlanOf<'etcd-voter'>;
+
+/** Promotes a learner once it has caught up; etcd itself refuses before. Taking the vote back takes the member out. */
+export const etcdVoterEffect = (
+  etcdOf: EtcdOf,
+  { pollMs }: Pick<EffectSettings, 'pollMs'>,
+): Effect<PlanInEtcdVoter, RefOf<'etcd-voter'>> => ({
+  async describe(plan, { owner }) {
+    const found = await describeMember(etcdOf(plan.cluster), plan, owner);
+    return found.filter(({ isLearner }) => !isLearner);
+  },
+
+  async create(plan) {
+    const access = etcdOf(plan.cluster);
+    const members = await examineMembers(access);
+    const member = memberAt(members, plan);
+    if (!member)
+      throw new ZonewrightError(
+        'GateFailed',
+        `Cannot promote etcd member "${plan.name}": there is none at ${plan.peerUrl}`,
+      );
+    const { allowed, reasons } = projectChange(members, { change: 'promote', id: member.id });
+    if (!allowed)
+      throw new NotYet(`waiting to promote etcd member "${plan.name}": ${reasons.join('; ')}`, pollMs);
+    await withEtcd(access, `promote etcd member "${plan.name}"`, (client) =>
+      client.cluster.memberPromote({ ID: member.id }),
+    );
+    return { id: member.id };
+  },
+
+  async remove(_ref, plan, { signal }) {
+    if (plan) await forgetMember(etcdOf(plan.cluster), plan, signal);
+  },
+
+  leftovers: 'with its parent',
+});
+
+type PlanInDiscoveryMember = PlanOf<'discovery-member'>;
+
+/**
+ * The key that makes a machine a member, and the users of its agents. Repeats find the key by the instance's id, which
+ * is in its name, and make the users that are missing.
+ */
+export function discoveryMemberEffect(
+  access: EtcdAccess,
+): Effect<PlanInDiscoveryMember, RefOf<'discovery-member'>> {
+  return {
+    async describe(plan) {
+      const { key, value } = memberOf(plan);
+      const stored = await withDiscovery(access, (client) => client.get(key).string());
+      if (stored === null) return [];
+      const mismatch = differences({ value: [stored, value] });
+      return [{ ref: { id: key }, owned: true, attempt: 0, mismatch }];
+    },
+
+    async create(plan) {
+      const { key, value } = memberOf(plan);
+      await withDiscovery(access, (client) => client.put(key).value(value).exec());
+      return { id: key };
+    },
+
+    async complete(ref, plan) {
+      await withDiscovery(access, async (client) => {
+        for (const user of memberOf(plan).users) await ensureUser(client, user);
+      });
+      return ref;
+    },
+
+    async remove(ref, plan) {
+      await withDiscovery(access, async (client) => {
+        if (plan !== undefined) await removeTraces(client, plan);
+        // Last: a repeat finds what is left by it.
+        await client.delete().key(ref.id).exec();
+      });
+    },
+
+    leftovers: 'with its parent',
+  };
+}
+
+/** What of a member is in the discovery etcd. */
+function memberOf({ machine, instanceId, privateIp, podCidr, router, withheld }: PlanInDiscoveryMember): {
+  readonly key: string;
+  readonly value: string;
+  readonly users: readonly DiscoveryUser[];
+} {
+  const role = podCidr === undefined ? 'border' : 'worker';
+  const isRouting = router && withheld === undefined;
+  const all = Object.entries(discoveryUsers({ instanceId, role, isRouting }, AGENTS));
+  const users = all.filter(([id]) => id !== `discovery-${withheld}`).map(([, user]) => user);
+  if (podCidr === undefined)
+    return {
+      key: borderKey(instanceId),
+      value: JSON.stringify(borderSchema.parse({ name: machine, privateIp })),
+      users,
+    };
+  const value = JSON.stringify(memberSchema.parse({ podCidr, instanceId, name: machine, privateIp }));
+  return { key: memberKey(nodeName({ instanceId, role })), value, users };
+}
+
+async function removeTraces(client: Etcd3, plan: PlanInDiscoveryMember): Promise<void> {
+  // Users first, so that nothing is written again behind our back.
+  for (const user of memberOf(plan).users) await removeUser(client, user);
+  if (plan.podCidr === undefined) {
+    await client.delete().key(routerKey(plan.instanceId)).exec();
+    return;
+  }
+  const node = nodeName({ instanceId: plan.instanceId, role: 'worker' });
+  await client.delete().prefix(nodePrefix(node)).exec();
+  await client.delete().key(nodeRouterKey(node)).exec();
+}

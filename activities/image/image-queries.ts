@@ -1,0 +1,25 @@
+import { paginateDescribeImages } from '@aws-sdk/client-ec2';
+import { Context } from '@temporalio/activity';
+import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
+import { everything } from '../../domain/pages.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { given } from '../cloud/aws/tags.ts';
+import { asActivity } from '../runtime/failures.ts';
+
+export const imageLooks = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
+  /** The newest image of this account that was verified with this digest, `undefined` when there is none. */
+  'image.find': asActivity('look for a verified image', async ({ digest }: { readonly digest: string }) => {
+    const wanted = {
+      Owners: ['self'],
+      Filters: [
+        { Name: `tag:${VERIFIED_TAG}`, Values: [digest] },
+        { Name: 'state', Values: ['available'] },
+      ],
+    };
+    const abortSignal = Context.current().cancellationSignal;
+    const pages = paginateDescribeImages({ client: ec2 }, wanted, { abortSignal });
+    const images = await everything(pages, (page) => page.Images);
+    const [found] = images.toSorted((a, b) => (b.CreationDate ?? '').localeCompare(a.CreationDate ?? ''));
+    return found && { id: given(found.ImageId, 'ImageId'), name: found.Name ?? '' };
+  }),
+});

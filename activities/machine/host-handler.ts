@@ -1,0 +1,74 @@
+import { ZonewrightError } from '../../domain/errors.ts';
+import { hostKeys } from '../../domain/hosts.ts';
+import { moment } from '../../domain/text/time.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { attemptOfObject, emptyFolders, ownsObject, putObject, readObject } from '../cloud/store/objects.ts';
+import { objectsInScope } from '../cloud/store/owned-objects.ts';
+import { leftoverOf } from '../cloud/aws/tags.ts';
+import { temporalNow } from '../runtime/clock.ts';
+import type { Effect } from '../runtime/handler-types.ts';
+import type { StoreSettings } from '../store/document-handler.ts';
+
+/** Borders do for a host what its invitation allows, and nothing once that is gone. */
+export const hostEffect = (
+  { s3 }: Pick<Clients, 's3'>,
+  { bucket }: StoreSettings,
+): Effect<PlanOf<'host'>, RefOf<'host'>> => ({
+  async describe({ zone, id, address }, { owner, signal }) {
+    const object = await readObject(s3, { bucket, key: hostKeys(zone, id).invitation }, signal);
+    if (object === undefined) return [];
+    return [
+      {
+        ref: { id, zone, privateIp: address },
+        owned: ownsObject(owner, object),
+        attempt: attemptOfObject(object),
+        mismatch: [],
+      },
+    ];
+  },
+
+  async create({ zone, ...invitation }, { tags, signal }) {
+    const { id, address } = invitation;
+    await putObject(
+      s3,
+      { bucket, key: hostKeys(zone, id).invitation },
+      JSON.stringify({ format: 1, ...invitation }),
+      { ifNew: true },
+      { tags, signal },
+    );
+    return { id, zone, privateIp: address };
+  },
+
+  /** The invitation first: without its claim it would be good once more. */
+  async remove({ zone, id }, _plan, { signal }) {
+    const { invitation, folder } = hostKeys(zone, id);
+    for (const prefix of [invitation, folder]) await emptyFolders(s3, bucket, [prefix], signal);
+  },
+
+  async leftovers(scope, { signal }) {
+    const prefix = 'zone' in scope ? `zones/${scope.zone}/hosts/` : 'zones/';
+    const mine = await objectsInScope(
+      s3,
+      bucket,
+      prefix,
+      (key) => key.endsWith('/invitation'),
+      scope,
+      signal,
+    );
+    return mine.map(({ key, tags }) => {
+      const [, zone = '', , id = ''] = key.split('/');
+      return leftoverOf({ id, zone, privateIp: '' }, tags);
+    });
+  },
+
+  async pending({ zone, id }, { address, expiresAt }, { signal }) {
+    const isLate = temporalNow() > Date.parse(expiresAt);
+    if (await readObject(s3, { bucket, key: hostKeys(zone, id).claim }, signal)) return undefined;
+    if (!isLate) return `waiting until ${moment(expiresAt)} for somebody to run its script at ${address}`;
+    throw new ZonewrightError(
+      'GateFailed',
+      `Cannot join the host at ${address}: its token has expired unused at ${moment(expiresAt)}`,
+    );
+  },
+});

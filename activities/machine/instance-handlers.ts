@@ -1,0 +1,269 @@
+import {
+  CreateVolumeCommand,
+  DeleteVolumeCommand,
+  DescribeInstancesCommand,
+  ModifyInstanceAttributeCommand,
+  paginateDescribeInstances,
+  paginateDescribeVolumes,
+  RunInstancesCommand,
+  StartInstancesCommand,
+  StopInstancesCommand,
+  TerminateInstancesCommand,
+  type DescribeInstancesCommandInput,
+  type DescribeVolumesCommandInput,
+  type EC2Client,
+  type Filter,
+  type Instance,
+  type Volume,
+} from '@aws-sdk/client-ec2';
+import { NotYet, ZonewrightError } from '../../domain/errors.ts';
+import { everything } from '../../domain/pages.ts';
+import { withRemedy } from '../../domain/failures/remedies.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { cloudErrorCode, isTooEarly, orAbsent, unlessGone } from '../cloud/aws/errors.ts';
+import { textOf } from '../cloud/store/plans.ts';
+import { given, tagAtCreation } from '../cloud/aws/tags.ts';
+import { attachVolume, qualitiesOf, volumesOf } from '../cloud/aws/volumes.ts';
+import { byTags } from '../runtime/by-tags.ts';
+import { withinAttempt } from '../runtime/polling.ts';
+import type { Effect, EffectContext } from '../runtime/handler-types.ts';
+
+type Plan = PlanOf<'instance'>;
+
+/** Terminated ones are listed for an hour more. */
+const THERE: Filter = {
+  Name: 'instance-state-name',
+  Values: ['pending', 'running', 'stopping', 'stopped', 'shutting-down'],
+};
+
+export function instanceEffect({ ec2, s3 }: Pick<Clients, 'ec2' | 's3'>): Effect<Plan, RefOf<'instance'>> {
+  const list = async (request: DescribeInstancesCommandInput, signal: AbortSignal) => {
+    const pages = paginateDescribeInstances({ client: ec2 }, request, { abortSignal: signal });
+    const reservations = await orAbsent(everything(pages, (page) => page.Reservations));
+    return (reservations ?? []).flatMap(({ Instances = [] }) => Instances);
+  };
+  return {
+    ...byTags({
+      list: (filters, signal) => list({ Filters: [...filters, THERE] }, signal),
+      refOf,
+      // One on its way out loses its profile, groups and interface one after another.
+      compare: (instance, plan: Plan) => (isLeaving(instance) ? {} : comparedTo(plan, instance)),
+      lacks: ({ SourceDestCheck }, plan) =>
+        SourceDestCheck && !plan.sourceDestCheck ? ["the leave to forward its pods' packets"] : [],
+      isLeaving,
+    }),
+
+    async create(plan, context) {
+      const userData = await textOf(s3, plan.userData, context.signal);
+      const BlockDeviceMappings = await volumesOf(ec2, plan, context.signal);
+      const request = { ...runRequest(plan, userData, context), BlockDeviceMappings };
+      const run = () => ec2.send(new RunInstancesCommand(request), { abortSignal: context.signal });
+      const { Instances = [] } = await withinAttempt(run, UNTIL_SEEN);
+      return refOf(given(Instances[0], 'Instances'));
+    },
+
+    /** RunInstances attaches no volume that is there, and cannot clear the check. */
+    async complete(ref, plan, { signal }) {
+      const { volumeId } = plan;
+      if (volumeId !== undefined) await attachVolume(ec2, { volumeId, instanceId: ref.id }, signal);
+      if (plan.sourceDestCheck) return ref;
+      const command = new ModifyInstanceAttributeCommand({
+        InstanceId: ref.id,
+        SourceDestCheck: { Value: false },
+      });
+      await ec2.send(command, { abortSignal: signal });
+      return ref;
+    },
+
+    async remove(ref, _plan, { signal }) {
+      const command = new TerminateInstancesCommand({ InstanceIds: [ref.id] });
+      await unlessGone(ec2.send(command, { abortSignal: signal }));
+    },
+
+    async pending(ref, plan, { signal }) {
+      const [instance] = await list({ InstanceIds: [ref.id] }, signal);
+      const state = instance?.State?.Name ?? 'not seen yet';
+      if (state === 'running' || (instance && hasRun(plan, instance))) return undefined;
+      if (state === 'pending' || instance === undefined) return `instance "${ref.id}" is ${state}`;
+      const { Code = 'no code', Message = 'no reason given' } = instance.StateReason ?? {};
+      const said = `Cannot use instance "${ref.id}": it is ${state}: ${Code}: ${Message}`;
+      const details = { id: ref.id, state, code: Code };
+      throw new ZonewrightError('MachineFailed', withRemedy(said, Code), { details });
+    },
+  };
+}
+
+/** So long EC2 usually takes to see a new instance profile. */
+const UNSEEN_MS = 20_000;
+
+/** A launch that came too early has made nothing, so only it is sent again: another attempt would first look for what it made. */
+const UNTIL_SEEN = { isWaitedFor: isTooEarly, pauseMs: 2_000, attemptMs: UNSEEN_MS, youngMs: UNSEEN_MS };
+
+const isLeaving = ({ State }: Instance): boolean => State?.Name === 'shutting-down';
+
+/** A builder may have done its work and powered itself off before anybody looked. */
+const hasRun = (plan: Plan, instance: Instance): boolean =>
+  plan.shutdownBehavior === 'stop' &&
+  ['stopping', 'stopped'].includes(instance.State?.Name ?? '') &&
+  instance.StateReason?.Code === 'Client.InstanceInitiatedShutdown';
+
+const runRequest = (plan: Plan, userData: string, { tags, token }: EffectContext) => ({
+  ImageId: plan.imageId,
+  InstanceType: plan.instanceType as never,
+  ...(plan.tenancy && { Placement: { Tenancy: plan.tenancy } }),
+  MinCount: 1,
+  MaxCount: 1,
+  ClientToken: token,
+  UserData: Buffer.from(userData).toString('base64'),
+  IamInstanceProfile: { Name: plan.profileName },
+  InstanceInitiatedShutdownBehavior: plan.shutdownBehavior,
+  MetadataOptions: {
+    HttpEndpoint: 'enabled' as const,
+    HttpTokens: 'required' as const,
+    HttpPutResponseHopLimit: plan.metadataHopLimit,
+  },
+  NetworkInterfaces: [interfaceOf(plan)],
+  TagSpecifications: tagAtCreation(
+    tags,
+    'instance',
+    'volume',
+    ...(plan.networkInterfaceId === undefined ? (['network-interface'] as const) : []),
+  ),
+});
+
+/** One that is there has its subnet, address and groups, and stays when the machine goes. */
+const interfaceOf = ({ networkInterfaceId, ...plan }: Plan) =>
+  networkInterfaceId === undefined
+    ? {
+        DeviceIndex: 0,
+        SubnetId: plan.subnetId,
+        Groups: plan.securityGroupIds,
+        AssociatePublicIpAddress: plan.publicIp,
+        DeleteOnTermination: true,
+        ...(plan.privateIp === undefined ? {} : { PrivateIpAddress: plan.privateIp }),
+      }
+    : { DeviceIndex: 0, NetworkInterfaceId: networkInterfaceId };
+
+const comparedTo = (plan: Plan, instance: Instance) =>
+  ({
+    image: [instance.ImageId, plan.imageId],
+    type: [instance.InstanceType, plan.instanceType],
+    tenancy: [plan.tenancy && instance.Placement?.Tenancy, plan.tenancy],
+    subnet: [instance.SubnetId, plan.subnetId],
+    address: [plan.privateIp && instance.PrivateIpAddress, plan.privateIp],
+    'security groups': [
+      (instance.NetworkInterfaces?.[0]?.Groups ?? instance.SecurityGroups ?? [])
+        .map(({ GroupId = '' }) => GroupId)
+        .toSorted(),
+      plan.securityGroupIds.toSorted(),
+    ],
+    profile: [instance.IamInstanceProfile?.Arn?.split('/').at(-1), plan.profileName],
+  }) as const;
+
+/** One on its way out may have given up address and interface. */
+const refOf = (instance: Instance): RefOf<'instance'> => ({
+  id: given(instance.InstanceId, 'InstanceId'),
+  privateIp: instance.PrivateIpAddress ?? '',
+  networkInterfaceId: instance.NetworkInterfaces?.[0]?.NetworkInterfaceId ?? '',
+  availabilityZone: instance.Placement?.AvailabilityZone ?? '',
+});
+
+const HALTED = new Set(['stopping', 'stopped']);
+const GONE = new Set(['shutting-down', 'terminated']);
+
+/** The plan names the very instance; who let it halt is not written to it. Undone by starting it again. */
+export const instanceHaltEffect = ({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanOf<'instance-halt'>, RefOf<'instance-halt'>> => ({
+  async describe({ instanceId }, { signal }) {
+    const state = await stateOf(ec2, instanceId, signal);
+    return HALTED.has(state) ? [{ ref: { id: instanceId }, owned: true, attempt: 0, mismatch: [] }] : [];
+  },
+
+  async create({ instanceId }, { signal }) {
+    const state = await stateOf(ec2, instanceId, signal);
+    if (GONE.has(state))
+      throw new ZonewrightError('MachineFailed', `Cannot halt instance "${instanceId}": it is ${state}`);
+    await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId] }), { abortSignal: signal });
+    return { id: instanceId };
+  },
+
+  /** One that is still stopping cannot be started yet; one that is gone has nothing to take back. */
+  async remove({ id }, _plan, { signal }) {
+    if (!HALTED.has(await stateOf(ec2, id, signal))) return;
+    try {
+      await unlessGone(ec2.send(new StartInstancesCommand({ InstanceIds: [id] }), { abortSignal: signal }));
+    } catch (error) {
+      if (cloudErrorCode(error) !== 'IncorrectInstanceState') throw error;
+      throw new NotYet(`waiting until instance "${id}" can be started`, 2_000);
+    }
+  },
+
+  leftovers: 'with its parent',
+
+  async pending({ id }, _plan, { signal }) {
+    const state = await stateOf(ec2, id, signal);
+    return state === 'stopped' || GONE.has(state) ? undefined : `instance "${id}" is ${state}`;
+  },
+});
+
+async function stateOf(ec2: EC2Client, instanceId: string, signal: AbortSignal): Promise<string> {
+  const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
+  const answer = await orAbsent(ec2.send(command, { abortSignal: signal }));
+  return answer?.Reservations?.[0]?.Instances?.[0]?.State?.Name ?? 'terminated';
+}
+
+type PlanInDataVolume = PlanOf<'data-volume'>;
+
+export function dataVolumeEffect({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanInDataVolume, RefOf<'data-volume'>> {
+  const list = async (request: DescribeVolumesCommandInput, signal: AbortSignal) => {
+    const pages = paginateDescribeVolumes({ client: ec2 }, request, { abortSignal: signal });
+    return (await orAbsent(everything(pages, (page) => page.Volumes))) ?? [];
+  };
+  return {
+    ...byTags({
+      // What a launch makes bears the tags of its instance, and goes with it.
+      list: async (Filters, signal) =>
+        (await list({ Filters }, signal)).filter(
+          ({ Attachments = [] }) => !Attachments.some((one) => one.DeleteOnTermination === true),
+        ),
+      refOf: ({ VolumeId }) => ({ id: given(VolumeId, 'VolumeId') }),
+      compare: ({ Size, AvailabilityZone, Encrypted }, { volume, ...plan }: PlanInDataVolume) => ({
+        size: [Size, volume.sizeGib ?? Size],
+        'availability zone': [AvailabilityZone, plan.availabilityZone],
+        encryption: [Encrypted, plan.encrypted],
+      }),
+      isLeaving: ({ State }) => State === 'deleting',
+    }),
+
+    async create({ availabilityZone, encrypted, volume }, { tags, token, signal }) {
+      const command = new CreateVolumeCommand({
+        ...{ AvailabilityZone: availabilityZone, ClientToken: token },
+        ...{ Size: volume.sizeGib, ...qualitiesOf(encrypted, volume) },
+        TagSpecifications: tagAtCreation(tags, 'volume'),
+      });
+      return { id: given((await ec2.send(command, { abortSignal: signal })).VolumeId, 'VolumeId') };
+    },
+
+    /** Refused while it is attached: the machine goes first. */
+    async remove({ id }, _plan, { signal }) {
+      await unlessGone(ec2.send(new DeleteVolumeCommand({ VolumeId: id }), { abortSignal: signal }));
+    },
+
+    async pending({ id }, _plan, { signal }) {
+      const [volume] = await list({ VolumeIds: [id] }, signal);
+      if (volume?.State === 'available' || volume?.State === 'in-use') return undefined;
+      if (volume?.State === 'error') throw unusable(id, volume);
+      return `volume "${id}" is ${volume?.State ?? 'not seen yet'}`;
+    },
+  };
+}
+
+/** https://docs.aws.amazon.com/ebs/latest/userguide/ebs-describing-volumes.html: its key may be disabled or refused. */
+const unusable = (id: string, { KmsKeyId: key = 'none' }: Volume): ZonewrightError =>
+  new ZonewrightError('Broken', `Cannot use volume "${id}": EC2 could not make it with key "${key}"`, {
+    details: { id, key },
+  });

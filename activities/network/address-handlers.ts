@@ -1,0 +1,127 @@
+import {
+  AllocateAddressCommand,
+  AssociateAddressCommand,
+  CreateNetworkInterfaceCommand,
+  DeleteNetworkInterfaceCommand,
+  DescribeAddressesCommand,
+  DisassociateAddressCommand,
+  paginateDescribeNetworkInterfaces,
+  ReleaseAddressCommand,
+  type Address,
+} from '@aws-sdk/client-ec2';
+import { everything } from '../../domain/pages.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
+import { differences, given, tagAtCreation } from '../cloud/aws/tags.ts';
+import { byTags } from '../runtime/by-tags.ts';
+import type { Effect } from '../runtime/handler-types.ts';
+
+export function elasticIpEffect({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>> {
+  const refOf = (address: { AllocationId?: string | undefined; PublicIp?: string | undefined }) => ({
+    id: given(address.AllocationId, 'AllocationId'),
+    publicIp: given(address.PublicIp, 'PublicIp'),
+  });
+  return {
+    ...byTags<Address, PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>>({
+      list: async (Filters, abortSignal) =>
+        (await ec2.send(new DescribeAddressesCommand({ Filters }), { abortSignal })).Addresses ?? [],
+      refOf,
+      compare: ({ Domain = 'vpc' }) => ({ domain: [Domain, 'vpc'] }),
+    }),
+
+    async create(_plan, { tags, signal }) {
+      const command = new AllocateAddressCommand({
+        Domain: 'vpc',
+        TagSpecifications: tagAtCreation(tags, 'elastic-ip'),
+      });
+      return refOf(await ec2.send(command, { abortSignal: signal }));
+    },
+
+    /** Refused while it is in use: what uses it goes first. */
+    async remove(ref, _plan, { signal }) {
+      const command = new ReleaseAddressCommand({ AllocationId: ref.id });
+      await unlessGone(ec2.send(command, { abortSignal: signal }));
+    },
+  };
+}
+
+/** An address has at most one association, so the address is its natural name. */
+export const elasticIpAssociationEffect = ({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanOf<'elastic-ip-association'>, RefOf<'elastic-ip-association'>> => ({
+  async describe(plan, { signal }) {
+    const command = new DescribeAddressesCommand({ AllocationIds: [plan.allocationId] });
+    const answer = await orAbsent(ec2.send(command, { abortSignal: signal }));
+    const address = answer?.Addresses?.[0];
+    if (!address?.AssociationId) return [];
+    const mismatch = differences({
+      'network interface': [address.NetworkInterfaceId, plan.networkInterfaceId],
+    });
+    return [{ ref: { id: address.AssociationId }, owned: mismatch.length === 0, attempt: 0, mismatch }];
+  },
+
+  async create(plan, { signal }) {
+    const command = new AssociateAddressCommand({
+      AllocationId: plan.allocationId,
+      NetworkInterfaceId: plan.networkInterfaceId,
+      // Never taken away from where it is: that would be somebody's traffic.
+      AllowReassociation: false,
+    });
+    const { AssociationId } = await ec2.send(command, { abortSignal: signal });
+    return { id: given(AssociationId, 'AssociationId') };
+  },
+
+  async remove(ref, _plan, { signal }) {
+    const command = new DisassociateAddressCommand({ AssociationId: ref.id });
+    await unlessGone(ec2.send(command, { abortSignal: signal }));
+  },
+
+  leftovers: 'with its parent',
+});
+
+type Plan = PlanOf<'network-interface'>;
+
+export const networkInterfaceEffect = ({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'network-interface'>> => ({
+  ...byTags({
+    list: async (Filters, abortSignal) => {
+      const pages = paginateDescribeNetworkInterfaces({ client: ec2 }, { Filters }, { abortSignal });
+      const all = await everything(pages, (page) => page.NetworkInterfaces);
+      // What a launch makes bears the tags of its instance, and goes with it.
+      return all
+        .filter(({ Attachment }) => Attachment?.DeleteOnTermination !== true)
+        .map(({ TagSet, ...one }) => ({ ...one, Tags: TagSet }));
+    },
+    refOf: ({ NetworkInterfaceId }) => ({ id: given(NetworkInterfaceId, 'NetworkInterfaceId') }),
+    compare: ({ SubnetId, PrivateIpAddress, Groups = [] }, plan: Plan) => ({
+      subnet: [SubnetId, plan.subnetId],
+      address: [PrivateIpAddress, plan.privateIp],
+      'security groups': [
+        Groups.map(({ GroupId = '' }) => GroupId).toSorted(),
+        plan.securityGroupIds.toSorted(),
+      ],
+    }),
+  }),
+
+  async create({ subnetId, privateIp, securityGroupIds }, { tags, token, signal }) {
+    const command = new CreateNetworkInterfaceCommand({
+      SubnetId: subnetId,
+      PrivateIpAddress: privateIp,
+      Groups: securityGroupIds,
+      ClientToken: token,
+      TagSpecifications: tagAtCreation(tags, 'network-interface'),
+    });
+    const { NetworkInterface } = await ec2.send(command, { abortSignal: signal });
+    return { id: given(NetworkInterface?.NetworkInterfaceId, 'NetworkInterfaceId') };
+  },
+
+  /** Refused while a machine has it: that goes first. */
+  async remove({ id }, _plan, { signal }) {
+    const command = new DeleteNetworkInterfaceCommand({ NetworkInterfaceId: id });
+    await unlessGone(ec2.send(command, { abortSignal: signal }));
+  },
+});

@@ -1,0 +1,134 @@
+import {
+  CreateLoadBalancerCommand,
+  DeleteLoadBalancerCommand,
+  DescribeTagsCommand,
+  paginateDescribeLoadBalancers,
+  type LoadBalancer,
+} from '@aws-sdk/client-elastic-load-balancing-v2';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { everything } from '../../domain/pages.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import { BALANCER_PREFIX } from '../../domain/resources/load-balancer.ts';
+import {
+  allGroups,
+  BalancedPorts,
+  balancerOf,
+  targetsOf,
+  type BalancedPort,
+} from '../cloud/aws/load-balancer-ports.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
+import { foundByTags, given, inScope, lacking, leftoverOf, tagList, tagsOf } from '../cloud/aws/tags.ts';
+import type { Effect } from '../runtime/handler-types.ts';
+
+type Plan = PlanOf<'load-balancer'>;
+type Ref = RefOf<'load-balancer'>;
+
+/** It is made before its target groups and deleted after them, so that none is there that it would not lead to. */
+export const loadBalancerEffect = ({ elb }: Pick<Clients, 'elb'>): Effect<Plan, Ref> => ({
+  async describe(plan, { owner, signal }) {
+    const [balancer] = await list(elb, signal, plan.name);
+    const tags = balancer && (await tagsAt(elb, refOf(balancer), signal));
+    if (balancer === undefined || tags === undefined) return [];
+    const found = foundByTags(owner, tags, refOf(balancer), {
+      subnets: [
+        balancer.AvailabilityZones?.map(({ SubnetId = '' }) => SubnetId).toSorted(),
+        plan.subnetIds.toSorted(),
+      ],
+      'security groups': [balancer.SecurityGroups, [plan.securityGroupId]],
+    });
+    return [{ ...found, ...lacking(lacks(plan, await new BalancedPorts(elb, found.ref.id, signal).list())) }];
+  },
+
+  async create(plan, { tags, signal }) {
+    const command = new CreateLoadBalancerCommand({
+      ...{ Name: plan.name, Type: 'network', Scheme: 'internet-facing', Tags: tagList(tags) },
+      ...{ Subnets: plan.subnetIds, SecurityGroups: [plan.securityGroupId] },
+    });
+    const { LoadBalancers = [] } = await elb.send(command, { abortSignal: signal });
+    return refOf(given(LoadBalancers[0], 'LoadBalancers'));
+  },
+
+  async complete(ref, plan, { tags, signal }) {
+    await new BalancedPorts(elb, ref.id, signal).open(plan, tags);
+    return ref;
+  },
+
+  async amend(ref, plan, former, { signal }) {
+    const ports = new BalancedPorts(elb, ref.id, signal);
+    await ports.open(plan, tagsOf(await tagsAt(elb, ref, signal)));
+    const going = former.flatMap(({ targets }) => targets).filter((one) => !plan.targets.includes(one));
+    for (const there of await ports.list())
+      await (plan.ports.includes(there.port) ? ports.drain(there, going) : ports.close(there));
+    return ref;
+  },
+
+  async remove({ id }, _plan, { signal }) {
+    const ports = new BalancedPorts(elb, id, signal);
+    if (id.includes(':targetgroup/')) return ports.close({ group: id });
+    for (const there of await ports.list()) await ports.close(there);
+    await unlessGone(
+      elb.send(new DeleteLoadBalancerCommand({ LoadBalancerArn: id }), { abortSignal: signal }),
+    );
+  },
+
+  /** Also the groups of one that somebody else has deleted. */
+  async leftovers(scope, { signal }) {
+    const [balancers, groups] = await Promise.all([list(elb, signal), allGroups(elb, signal)]);
+    const alone = groups.filter(
+      (group) => !balancers.some((one) => one.LoadBalancerName === balancerOf(group)),
+    );
+    const refs = [
+      ...balancers.map(refOf),
+      ...alone.map(({ TargetGroupArn }) => refOf({ LoadBalancerArn: TargetGroupArn })),
+    ];
+    const found = refs
+      .filter(({ id }) => id.includes(`/${BALANCER_PREFIX}`))
+      .map(async (ref) => ({ ref, tags: tagsOf(await tagsAt(elb, ref, signal)) }));
+    return (await Promise.all(found))
+      .filter(({ tags }) => inScope(scope, tags))
+      .map(({ ref, tags }) => leftoverOf(ref, tags));
+  },
+
+  /** Not until targets are healthy: their machines may be yet to come, and a port may be open that no service has. */
+  async pending({ id }, { name }, { signal }) {
+    const { Code = 'not seen yet', Reason = 'no reason given' } =
+      (await list(elb, signal, name))[0]?.State ?? {};
+    if (Code === 'failed')
+      throw new ZonewrightError('Broken', `Cannot use load balancer "${name}": ${Reason}`);
+    if (!Code.startsWith('active')) return `load balancer "${name}" is ${Code}`;
+    const targets = (await new BalancedPorts(elb, id, signal).list()).flatMap((port) => [...port.targets]);
+    const [address, state] = targets.find(([, is]) => is === 'initial' || is === 'draining') ?? [];
+    return address && `target ${address} of load balancer "${name}" is ${state}`;
+  },
+});
+
+async function list(
+  client: Clients['elb'],
+  abortSignal: AbortSignal,
+  name?: string,
+): Promise<LoadBalancer[]> {
+  const pages = paginateDescribeLoadBalancers({ client }, name === undefined ? {} : { Names: [name] }, {
+    abortSignal,
+  });
+  return (await orAbsent(everything(pages, (page) => page.LoadBalancers))) ?? [];
+}
+
+/** Nothing of what has gone meanwhile. */
+async function tagsAt(elb: Clients['elb'], { id }: Ref, abortSignal: AbortSignal) {
+  const answer = await orAbsent(elb.send(new DescribeTagsCommand({ ResourceArns: [id] }), { abortSignal }));
+  return answer && (answer.TagDescriptions?.[0]?.Tags ?? []);
+}
+
+const lacks = ({ ports, targets }: Plan, all: readonly BalancedPort[]): string[] =>
+  ports.flatMap((port) => {
+    const there = all.find((one) => one.port === port);
+    if (there?.listener === undefined) return [`port ${port}`];
+    return targets.filter((one) => !targetsOf(there).includes(one)).map((one) => `target ${one}:${port}`);
+  });
+
+const refOf = ({ LoadBalancerArn, DNSName = '', CanonicalHostedZoneId = '' }: LoadBalancer): Ref => ({
+  id: given(LoadBalancerArn, 'LoadBalancerArn'),
+  dnsName: DNSName.toLowerCase(),
+  hostedZoneId: CanonicalHostedZoneId,
+});

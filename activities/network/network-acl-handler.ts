@@ -1,0 +1,123 @@
+import {
+  CreateNetworkAclCommand,
+  CreateNetworkAclEntryCommand,
+  DeleteNetworkAclCommand,
+  paginateDescribeNetworkAcls,
+  ReplaceNetworkAclAssociationCommand,
+  type EC2Client,
+  type Filter,
+  type NetworkAcl,
+  type NetworkAclAssociation,
+  type NetworkAclEntry,
+} from '@aws-sdk/client-ec2';
+import { NotYet } from '../../domain/errors.ts';
+import { everything } from '../../domain/pages.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
+import { given, tagAtCreation } from '../cloud/aws/tags.ts';
+import { byTags } from '../runtime/by-tags.ts';
+import type { Effect } from '../runtime/handler-types.ts';
+
+type Plan = PlanOf<'network-acl'>;
+
+/** A subnet always has one ACL: it is taken from that of its VPC, and given back. */
+export const networkAclEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'network-acl'>> => ({
+  ...byTags({
+    list: (Filters, signal) => list(ec2, { Filters }, signal),
+    refOf: ({ NetworkAclId }) => ({ id: given(NetworkAclId, 'NetworkAclId') }),
+    compare: (acl, plan: Plan) => ({
+      VPC: [acl.VpcId, plan.vpcId],
+      'entries beyond the plan': [beyond(entriesOf(acl), planned(plan)).map(textOf), []],
+    }),
+    lacks: (acl, plan) => [...beyond(planned(plan), entriesOf(acl)).map(textOf), ...unjoined(acl, plan)],
+  }),
+
+  async create(plan, { tags, signal }) {
+    const command = new CreateNetworkAclCommand({
+      VpcId: plan.vpcId,
+      TagSpecifications: tagAtCreation(tags, 'network-acl'),
+    });
+    const { NetworkAcl: made } = await ec2.send(command, { abortSignal: signal });
+    return { id: given(made?.NetworkAclId, 'NetworkAclId') };
+  },
+
+  /** Entries first: one without any lets nothing pass. */
+  async complete(ref, plan, { signal }) {
+    const all = await list(ec2, inVpc(plan.vpcId), signal);
+    const own = all.find(({ NetworkAclId }) => NetworkAclId === ref.id);
+    const wanted = own === undefined ? [] : unjoined(own, plan);
+    const places = all
+      .flatMap(({ Associations = [] }) => Associations)
+      .filter(({ SubnetId = '' }) => wanted.includes(SubnetId));
+    if (own === undefined || places.length < wanted.length)
+      throw new NotYet(`waiting until network ACL "${ref.id}" and its subnets are seen`, 500);
+    for (const entry of beyond(planned(plan), entriesOf(own)))
+      await ec2.send(new CreateNetworkAclEntryCommand({ NetworkAclId: ref.id, ...entry }), {
+        abortSignal: signal,
+      });
+    await move(ec2, places, ref.id, signal);
+    return ref;
+  },
+
+  async remove(ref, _plan, { signal }) {
+    const [own] = await list(ec2, { NetworkAclIds: [ref.id] }, signal);
+    if (own?.Associations?.length) {
+      const usual = (await list(ec2, inVpc(given(own.VpcId, 'VpcId')), signal)).find(
+        ({ IsDefault }) => IsDefault,
+      );
+      await unlessGone(move(ec2, own.Associations, given(usual?.NetworkAclId, 'NetworkAclId'), signal));
+    }
+    await unlessGone(
+      ec2.send(new DeleteNetworkAclCommand({ NetworkAclId: ref.id }), { abortSignal: signal }),
+    );
+  },
+});
+
+const inVpc = (id: string) => ({ Filters: [{ Name: 'vpc-id', Values: [id] }] });
+
+async function list(
+  ec2: EC2Client,
+  request: { Filters?: Filter[]; NetworkAclIds?: string[] },
+  abortSignal: AbortSignal,
+) {
+  const pages = paginateDescribeNetworkAcls({ client: ec2 }, request, { abortSignal });
+  return (await orAbsent(everything(pages, ({ NetworkAcls }) => NetworkAcls))) ?? [];
+}
+
+async function move(
+  ec2: EC2Client,
+  places: readonly NetworkAclAssociation[],
+  NetworkAclId: string,
+  abortSignal: AbortSignal,
+) {
+  for (const { NetworkAclAssociationId: AssociationId } of places)
+    await ec2.send(new ReplaceNetworkAclAssociationCommand({ AssociationId, NetworkAclId }), { abortSignal });
+}
+
+const unjoined = ({ Associations = [] }: NetworkAcl, { subnetIds }: Plan): string[] =>
+  subnetIds.filter((id) => !Associations.some(({ SubnetId }) => SubnetId === id));
+
+const PROTOCOLS = { all: '-1', tcp: '6', udp: '17' };
+/** From this number on entries are EC2's own, which deny the rest. */
+const LAST = 32_767;
+
+const entriesOf = ({ Entries = [] }: NetworkAcl) => Entries.filter(({ RuleNumber = 0 }) => RuleNumber < LAST);
+
+const planned = (plan: Plan) =>
+  (['ingress', 'egress'] as const).flatMap((way) =>
+    plan[way].map(({ action, cidr, protocol, ports: [From, To] = [0, 65_535] }, at) => ({
+      ...{ Egress: way === 'egress', RuleNumber: 100 * (at + 1), RuleAction: action },
+      ...{ CidrBlock: cidr, Protocol: PROTOCOLS[protocol] },
+      ...(protocol === 'all' ? {} : { PortRange: { From, To } }),
+    })),
+  );
+
+function textOf({ Egress, RuleNumber, RuleAction, Protocol, PortRange, CidrBlock }: NetworkAclEntry): string {
+  const what =
+    Protocol === PROTOCOLS.all ? 'all' : `protocol ${Protocol} ${PortRange?.From}-${PortRange?.To}`;
+  return `${RuleNumber}: ${RuleAction} ${what} ${Egress ? 'to' : 'from'} ${CidrBlock}`;
+}
+
+const beyond = <E extends NetworkAclEntry>(some: readonly E[], others: readonly NetworkAclEntry[]): E[] =>
+  some.filter((entry) => !others.map(textOf).includes(textOf(entry)));

@@ -1,0 +1,190 @@
+import {
+  AssociateRouteTableCommand,
+  CreateNatGatewayCommand,
+  CreateRouteCommand,
+  CreateRouteTableCommand,
+  DeleteNatGatewayCommand,
+  DeleteRouteCommand,
+  DeleteRouteTableCommand,
+  DescribeRouteTablesCommand,
+  DisassociateRouteTableCommand,
+  paginateDescribeNatGateways,
+  paginateDescribeRouteTables,
+  type Filter,
+  type NatGateway,
+  type Route,
+  type RouteTable,
+} from '@aws-sdk/client-ec2';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { everything } from '../../domain/pages.ts';
+import { withRemedy } from '../../domain/failures/remedies.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
+import { differences, given, tagAtCreation } from '../cloud/aws/tags.ts';
+import { byTags } from '../runtime/by-tags.ts';
+import { surveyed } from '../runtime/handler-context.ts';
+import type { Effect } from '../runtime/handler-types.ts';
+
+/** Associated with its subnets by `complete`, one call each. */
+export function routeTableEffect({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanOf<'route-table'>, RefOf<'route-table'>> {
+  const list = async (request: { Filters?: Filter[]; RouteTableIds?: string[] }, signal: AbortSignal) => {
+    const pages = paginateDescribeRouteTables({ client: ec2 }, request, { abortSignal: signal });
+    return (await orAbsent(everything(pages, (page) => page.RouteTables))) ?? [];
+  };
+  return {
+    ...byTags({
+      list: (Filters, signal) => list({ Filters }, signal),
+      refOf: ({ RouteTableId }) => ({ id: given(RouteTableId, 'RouteTableId') }),
+      compare: (table, plan: PlanOf<'route-table'>) => ({
+        VPC: [table.VpcId, plan.vpcId],
+        'subnets beyond the plan': [subnetsOf(table).filter((id) => !plan.subnetIds.includes(id)), []],
+      }),
+      lacks: (table, { subnetIds }) => subnetIds.filter((id) => !subnetsOf(table).includes(id)),
+    }),
+
+    async create(plan, { tags, token, signal }) {
+      const command = new CreateRouteTableCommand({
+        VpcId: plan.vpcId,
+        ClientToken: token,
+        TagSpecifications: tagAtCreation(tags, 'route-table'),
+      });
+      const { RouteTable } = await ec2.send(command, { abortSignal: signal });
+      return { id: given(RouteTable?.RouteTableId, 'RouteTableId') };
+    },
+
+    async complete(ref, plan, { signal }) {
+      const [table] = await list({ RouteTableIds: [ref.id] }, signal);
+      const associated = table ? subnetsOf(table) : [];
+      for (const SubnetId of plan.subnetIds.filter((subnet) => !associated.includes(subnet))) {
+        const command = new AssociateRouteTableCommand({ RouteTableId: ref.id, SubnetId });
+        await ec2.send(command, { abortSignal: signal });
+      }
+      return ref;
+    },
+
+    async remove(ref, _plan, { signal }) {
+      const [table] = await list({ RouteTableIds: [ref.id] }, signal);
+      for (const { RouteTableAssociationId: AssociationId, Main } of table?.Associations ?? []) {
+        if (AssociationId === undefined || Main) continue;
+        const command = new DisassociateRouteTableCommand({ AssociationId });
+        await unlessGone(ec2.send(command, { abortSignal: signal }));
+      }
+      const command = new DeleteRouteTableCommand({ RouteTableId: ref.id });
+      await unlessGone(ec2.send(command, { abortSignal: signal }));
+    },
+  };
+}
+
+const subnetsOf = (table: RouteTable): string[] =>
+  (table.Associations ?? []).flatMap(({ SubnetId }) => (SubnetId === undefined ? [] : [SubnetId]));
+
+type Plan = PlanOf<'route'>;
+
+/** A table has one route for a destination: table and destination are its natural name. */
+export const routeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'route'>> => ({
+  async describe(plan, context) {
+    // A table may have a thousand routes: it is sent only where it has this one.
+    const only = { Filters: [{ Name: 'route.destination-cidr-block', Values: [plan.destination] }] };
+    const command = new DescribeRouteTablesCommand({
+      RouteTableIds: [plan.routeTableId],
+      ...(context.survey ? {} : only),
+    });
+    const answer = await surveyed(context, plan.routeTableId, () =>
+      orAbsent(ec2.send(command, { abortSignal: context.signal })),
+    );
+    const routes = answer?.RouteTables?.[0]?.Routes ?? [];
+    const route = routes.find(({ DestinationCidrBlock }) => DestinationCidrBlock === plan.destination);
+    if (!route) return [];
+    const mismatch = differences({ target: [targetOf(route), Object.values(plan.target)[0]] });
+    return [{ ref: refOf(plan), owned: mismatch.length === 0, attempt: 0, mismatch }];
+  },
+
+  async create(plan, { signal }) {
+    const { target } = plan;
+    const command = new CreateRouteCommand({
+      RouteTableId: plan.routeTableId,
+      DestinationCidrBlock: plan.destination,
+      ...('internetGatewayId' in target ? { GatewayId: target.internetGatewayId } : {}),
+      ...('vpnGatewayId' in target ? { GatewayId: target.vpnGatewayId } : {}),
+      ...('transitGatewayId' in target ? { TransitGatewayId: target.transitGatewayId } : {}),
+      ...('natGatewayId' in target ? { NatGatewayId: target.natGatewayId } : {}),
+      ...('networkInterfaceId' in target ? { NetworkInterfaceId: target.networkInterfaceId } : {}),
+    });
+    await ec2.send(command, { abortSignal: signal });
+    return refOf(plan);
+  },
+
+  async remove(ref, _plan, { signal }) {
+    const [table, ...destination] = ref.id.split('/');
+    const command = new DeleteRouteCommand({
+      RouteTableId: table,
+      DestinationCidrBlock: destination.join('/'),
+    });
+    await unlessGone(ec2.send(command, { abortSignal: signal }));
+  },
+
+  leftovers: 'with its parent',
+});
+
+const refOf = (plan: Plan) => ({ id: `${plan.routeTableId}/${plan.destination}` });
+
+/** A route to an instance's interface names both; the interface decides. */
+const targetOf = (route: Route): string | undefined =>
+  route.NatGatewayId ?? route.NetworkInterfaceId ?? route.TransitGatewayId ?? route.GatewayId;
+
+/** Deleted ones are listed for an hour more. */
+const THERE: Filter = { Name: 'state', Values: ['pending', 'available', 'failed', 'deleting'] };
+
+export function natGatewayEffect({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanOf<'nat-gateway'>, RefOf<'nat-gateway'>> {
+  const list = async (request: { Filter?: Filter[]; NatGatewayIds?: string[] }, signal: AbortSignal) => {
+    const pages = paginateDescribeNatGateways({ client: ec2 }, request, { abortSignal: signal });
+    return (await orAbsent(everything(pages, (page) => page.NatGateways))) ?? [];
+  };
+  return {
+    ...byTags({
+      list: (filters, signal) => list({ Filter: [...filters, THERE] }, signal),
+      refOf: ({ NatGatewayId }) => ({ id: given(NatGatewayId, 'NatGatewayId') }),
+      compare: (gateway, plan: PlanOf<'nat-gateway'>) => ({
+        subnet: [gateway.SubnetId, plan.subnetId],
+        'Elastic IP': [allocationOf(gateway) ?? plan.allocationId, plan.allocationId],
+      }),
+      isLeaving: ({ State }) => State === 'deleting',
+    }),
+
+    async create(plan, { tags, token, signal }) {
+      const command = new CreateNatGatewayCommand({
+        SubnetId: plan.subnetId,
+        AllocationId: plan.allocationId,
+        PrivateIpAddress: plan.privateIp,
+        ClientToken: token,
+        TagSpecifications: tagAtCreation(tags, 'natgateway'),
+      });
+      const { NatGateway } = await ec2.send(command, { abortSignal: signal });
+      return { id: given(NatGateway?.NatGatewayId, 'NatGatewayId') };
+    },
+
+    async remove(ref, _plan, { signal }) {
+      const command = new DeleteNatGatewayCommand({ NatGatewayId: ref.id });
+      await unlessGone(ec2.send(command, { abortSignal: signal }));
+    },
+
+    async pending(ref, _plan, { signal }) {
+      const [gateway] = await list({ NatGatewayIds: [ref.id] }, signal);
+      if (gateway?.State === 'available') return undefined;
+      if (gateway && gateway.State !== 'pending') {
+        const { State, FailureCode: code = 'no code', FailureMessage: why = 'no reason given' } = gateway;
+        const said = `Cannot use NAT gateway "${ref.id}": it is ${State}: ${code}: ${why}`;
+        throw new ZonewrightError('Broken', withRemedy(said, code), { details: { id: ref.id, code } });
+      }
+      return `NAT gateway "${ref.id}" is ${gateway?.State ?? 'not seen yet'}`;
+    },
+  };
+}
+
+const allocationOf = (gateway: NatGateway): string | undefined =>
+  gateway.NatGatewayAddresses?.[0]?.AllocationId;

@@ -1,0 +1,156 @@
+import {
+  CreateSecurityGroupCommand,
+  DeleteSecurityGroupCommand,
+  DescribeSecurityGroupsCommand,
+  paginateDescribeSecurityGroups,
+  type Filter,
+  type SecurityGroup,
+} from '@aws-sdk/client-ec2';
+import { everything } from '../../domain/pages.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import { clusterTag } from '../../domain/zone/spec/cloud-roles.ts';
+import { deleteNamingBlockers } from '../cloud/aws/dependency-violations.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
+import {
+  authorize,
+  DEFAULT_EGRESS,
+  revoke,
+  ruleKey,
+  rulesOf,
+  type Rule,
+} from '../cloud/aws/security-rules.ts';
+import { given, lacking, tagAtCreation } from '../cloud/aws/tags.ts';
+import { byTags } from '../runtime/by-tags.ts';
+import type { Effect } from '../runtime/handler-types.ts';
+
+/** Its name is unique in its VPC, so a group of that name that bears other tags is found, too. */
+export function securityGroupEffect({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanOf<'security-group'>, RefOf<'security-group'>> {
+  const list = async (request: { Filters?: Filter[]; GroupIds?: string[] }, signal: AbortSignal) => {
+    const pages = paginateDescribeSecurityGroups({ client: ec2 }, request, { abortSignal: signal });
+    return (await orAbsent(everything(pages, (page) => page.SecurityGroups))) ?? [];
+  };
+  return {
+    ...byTags({
+      list: (Filters, signal) => list({ Filters }, signal),
+      name: ({ vpcId, groupName }) => [
+        { Name: 'vpc-id', Values: [vpcId] },
+        { Name: 'group-name', Values: [groupName] },
+      ],
+      refOf: ({ GroupId }) => ({ id: given(GroupId, 'GroupId') }),
+      compare: (group, plan: PlanOf<'security-group'>) => ({
+        VPC: [group.VpcId, plan.vpcId],
+        name: [group.GroupName, plan.groupName],
+        description: [group.Description, plan.description],
+      }),
+    }),
+
+    async create(plan, { tags, signal }) {
+      const command = new CreateSecurityGroupCommand({
+        VpcId: plan.vpcId,
+        GroupName: plan.groupName,
+        Description: plan.description,
+        TagSpecifications: tagAtCreation(tags, 'security-group'),
+      });
+      const { GroupId } = await ec2.send(command, { abortSignal: signal });
+      return { id: given(GroupId, 'GroupId') };
+    },
+
+    /** EC2 lets a new group send everything everywhere; what a group may is said by its rules alone. */
+    async complete(ref, _plan, { signal }) {
+      const [group] = await list({ GroupIds: [ref.id] }, signal);
+      // Not seen yet: revoked all the same, or the rule would stay.
+      const isDefault = group === undefined || rulesOf(group).some(isDefaultEgress);
+      if (isDefault) await unlessGone(revoke(ec2, ref.id, [DEFAULT_EGRESS], signal));
+      return ref;
+    },
+
+    /** Its rules go first: two groups that name each other could not be deleted in any order. */
+    async remove(ref, _plan, { signal }) {
+      const [group] = await list({ GroupIds: [ref.id] }, signal);
+      if (group) await unlessGone(revoke(ec2, ref.id, rulesOf(group), signal));
+      await deleteNamingBlockers(ec2, { name: 'group-id', id: ref.id }, signal, () =>
+        unlessGone(ec2.send(new DeleteSecurityGroupCommand({ GroupId: ref.id }), { abortSignal: signal })),
+      );
+    },
+  };
+}
+
+/** Rules of ours are described; the one that EC2 makes is not. */
+const isDefaultEgress = (rule: ReturnType<typeof rulesOf>[number]): boolean =>
+  rule.direction === 'egress' &&
+  rule.protocol === DEFAULT_EGRESS.protocol &&
+  rule.description === undefined &&
+  'cidr' in rule.peer &&
+  rule.peer.cidr === '0.0.0.0/0';
+
+type Plan = PlanOf<'security-group-rules'>;
+
+/** A group has one set of rules, so the group is their natural name. A rule beyond the plan is somebody else's. */
+export function securityGroupRulesEffect({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'security-group-rules'>> {
+  const rulesNow = async (groupId: string, signal: AbortSignal): Promise<Rule[]> => {
+    const command = new DescribeSecurityGroupsCommand({ GroupIds: [groupId] });
+    const group = (await orAbsent(ec2.send(command, { abortSignal: signal })))?.SecurityGroups?.[0];
+    return group ? rulesOf(group).filter((rule) => !isOfController(group, rule)) : [];
+  };
+  const authorizeMissing = async (plan: Plan, signal: AbortSignal) => {
+    const there = new Set((await rulesNow(plan.groupId, signal)).map(ruleKey));
+    const missing = plannedRules(plan).filter((rule) => !there.has(ruleKey(rule)));
+    await authorize(ec2, plan.groupId, missing, signal);
+    return { id: plan.groupId };
+  };
+  return {
+    async describe(plan, { signal }) {
+      const rules = await rulesNow(plan.groupId, signal);
+      if (rules.length === 0) return [];
+      const planned = new Set(plannedRules(plan).map(ruleKey));
+      const unplanned = rules.map(ruleKey).filter((key) => !planned.has(key));
+      const mismatch = unplanned.map((key) => `rule "${key}" is not planned`);
+      const there = new Set(rules.map(ruleKey));
+      const lacks = [...planned].filter((key) => !there.has(key)).map((key) => `rule "${key}"`);
+      return [
+        { ref: { id: plan.groupId }, owned: mismatch.length === 0, attempt: 0, mismatch, ...lacking(lacks) },
+      ];
+    },
+
+    async create(plan, { signal }) {
+      await authorize(ec2, plan.groupId, plannedRules(plan), signal);
+      return { id: plan.groupId };
+    },
+
+    /** Incoming and outgoing rules are two calls, so a crash leaves one half. */
+    complete: (_ref, plan, { signal }) => authorizeMissing(plan, signal),
+
+    /** New rules first: a peer that is let in by other words is never shut out. */
+    async amend(ref, plan, former, { signal }) {
+      await authorizeMissing(plan, signal);
+      const going = new Set(former.flatMap(plannedRules).map(ruleKey));
+      for (const rule of plannedRules(plan)) going.delete(ruleKey(rule));
+      const rules = (await rulesNow(ref.id, signal)).filter((rule) => going.has(ruleKey(rule)));
+      await unlessGone(revoke(ec2, ref.id, rules, signal));
+      return ref;
+    },
+
+    async remove(ref, plan, { signal }) {
+      const planned = plan && new Set(plannedRules(plan).map(ruleKey));
+      const rules = (await rulesNow(ref.id, signal)).filter((rule) => planned?.has(ruleKey(rule)) ?? true);
+      await unlessGone(revoke(ec2, ref.id, rules, signal));
+    },
+
+    leftovers: 'with its parent',
+  };
+}
+
+const plannedRules = (plan: Plan): Rule[] => [
+  ...plan.ingress.map((rule) => ({ ...rule, direction: 'ingress' as const })),
+  ...plan.egress.map((rule) => ({ ...rule, direction: 'egress' as const })),
+];
+
+/** A cloud controller opens the ports of its load balancers in the group that it was given for that. */
+const isOfController = ({ Tags = [] }: SecurityGroup, { description = '' }: Rule): boolean =>
+  description.startsWith('kubernetes.io/rule/nlb/') &&
+  Tags.some(({ Key }) => Key?.startsWith(clusterTag('')));

@@ -1,0 +1,208 @@
+import {
+  AttachInternetGatewayCommand,
+  CreateInternetGatewayCommand,
+  CreateSubnetCidrReservationCommand,
+  CreateSubnetCommand,
+  CreateVpcCommand,
+  CreateVpcEndpointCommand,
+  DeleteInternetGatewayCommand,
+  DeleteSubnetCommand,
+  DeleteVpcCommand,
+  DeleteVpcEndpointsCommand,
+  DetachInternetGatewayCommand,
+  GetSubnetCidrReservationsCommand,
+  ModifyVpcAttributeCommand,
+  paginateDescribeInternetGateways,
+  paginateDescribeSubnets,
+  paginateDescribeVpcEndpoints,
+  paginateDescribeVpcs,
+  type Filter,
+  type InternetGateway,
+} from '@aws-sdk/client-ec2';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { everything } from '../../domain/pages.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import { deleteNamingBlockers } from '../cloud/aws/dependency-violations.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
+import { given, tagAtCreation } from '../cloud/aws/tags.ts';
+import { byTags } from '../runtime/by-tags.ts';
+import type { Effect } from '../runtime/handler-types.ts';
+
+export const vpcEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<PlanOf<'vpc'>, RefOf<'vpc'>> => ({
+  ...byTags({
+    list: (Filters, abortSignal) =>
+      everything(paginateDescribeVpcs({ client: ec2 }, { Filters }, { abortSignal }), (page) => page.Vpcs),
+    refOf: ({ VpcId }) => ({ id: given(VpcId, 'VpcId') }),
+    compare: ({ CidrBlock }, plan: PlanOf<'vpc'>) => ({ cidr: [CidrBlock, plan.cidr] }),
+  }),
+
+  async create(plan, { tags, signal }) {
+    const command = new CreateVpcCommand({
+      CidrBlock: plan.cidr,
+      TagSpecifications: tagAtCreation(tags, 'vpc'),
+    });
+    const { Vpc } = await ec2.send(command, { abortSignal: signal });
+    return { id: given(Vpc?.VpcId, 'VpcId') };
+  },
+
+  /** EC2 changes one attribute a call; resolving is on by default, names are not. */
+  async complete(ref, _plan, { signal }) {
+    const command = new ModifyVpcAttributeCommand({ VpcId: ref.id, EnableDnsHostnames: { Value: true } });
+    await ec2.send(command, { abortSignal: signal });
+    return ref;
+  },
+
+  async remove(ref, _plan, { signal }) {
+    await deleteNamingBlockers(ec2, { name: 'vpc-id', id: ref.id }, signal, () =>
+      unlessGone(ec2.send(new DeleteVpcCommand({ VpcId: ref.id }), { abortSignal: signal })),
+    );
+  },
+});
+
+export const subnetEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<PlanOf<'subnet'>, RefOf<'subnet'>> => ({
+  ...byTags({
+    list: (Filters, abortSignal) =>
+      everything(
+        paginateDescribeSubnets({ client: ec2 }, { Filters }, { abortSignal }),
+        (page) => page.Subnets,
+      ),
+    refOf: ({ SubnetId }) => ({ id: given(SubnetId, 'SubnetId') }),
+    compare: (subnet, plan: PlanOf<'subnet'>) => ({
+      VPC: [subnet.VpcId, plan.vpcId],
+      cidr: [subnet.CidrBlock, plan.cidr],
+      'availability zone': [subnet.AvailabilityZone, plan.availabilityZone],
+    }),
+  }),
+
+  async create(plan, { tags, signal }) {
+    const command = new CreateSubnetCommand({
+      VpcId: plan.vpcId,
+      CidrBlock: plan.cidr,
+      AvailabilityZone: plan.availabilityZone,
+      TagSpecifications: tagAtCreation(tags, 'subnet'),
+    });
+    const { Subnet } = await ec2.send(command, { abortSignal: signal });
+    return { id: given(Subnet?.SubnetId, 'SubnetId') };
+  },
+
+  async complete(ref, { reserved }, { signal: abortSignal }) {
+    if (reserved === undefined) return ref;
+    const SubnetId = ref.id;
+    const { SubnetIpv4CidrReservations: there = [] } = await ec2.send(
+      new GetSubnetCidrReservationsCommand({ SubnetId }),
+      { abortSignal },
+    );
+    for (const Cidr of reserved.filter((one) => !there.some((each) => each.Cidr === one)))
+      await ec2.send(
+        new CreateSubnetCidrReservationCommand({ SubnetId, Cidr, ReservationType: 'explicit' }),
+        { abortSignal },
+      );
+    return ref;
+  },
+
+  async remove(ref, _plan, { signal }) {
+    await deleteNamingBlockers(ec2, { name: 'subnet-id', id: ref.id }, signal, () =>
+      unlessGone(ec2.send(new DeleteSubnetCommand({ SubnetId: ref.id }), { abortSignal: signal })),
+    );
+  },
+});
+
+/** Attached to its VPC by `complete`, since EC2 creates it loose. */
+export function internetGatewayEffect({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanOf<'internet-gateway'>, RefOf<'internet-gateway'>> {
+  const list = async (
+    request: { Filters?: Filter[]; InternetGatewayIds?: string[] },
+    signal: AbortSignal,
+  ) => {
+    const pages = paginateDescribeInternetGateways({ client: ec2 }, request, { abortSignal: signal });
+    return (await orAbsent(everything(pages, (page) => page.InternetGateways))) ?? [];
+  };
+  return {
+    ...byTags({
+      list: (Filters, signal) => list({ Filters }, signal),
+      refOf: ({ InternetGatewayId }) => ({ id: given(InternetGatewayId, 'InternetGatewayId') }),
+      compare: (gateway, plan: PlanOf<'internet-gateway'>) => ({
+        VPC: [vpcOf(gateway) ?? plan.vpcId, plan.vpcId],
+      }),
+      lacks: (gateway) => (vpcOf(gateway) === undefined ? ['its attachment to the VPC'] : []),
+    }),
+
+    async create(_plan, { tags, signal }) {
+      const command = new CreateInternetGatewayCommand({
+        TagSpecifications: tagAtCreation(tags, 'internet-gateway'),
+      });
+      const { InternetGateway } = await ec2.send(command, { abortSignal: signal });
+      return { id: given(InternetGateway?.InternetGatewayId, 'InternetGatewayId') };
+    },
+
+    async complete(ref, plan, { signal }) {
+      const [gateway] = await list({ InternetGatewayIds: [ref.id] }, signal);
+      if (gateway && vpcOf(gateway) === plan.vpcId) return ref;
+      const command = new AttachInternetGatewayCommand({ InternetGatewayId: ref.id, VpcId: plan.vpcId });
+      await ec2.send(command, { abortSignal: signal });
+      return ref;
+    },
+
+    async remove(ref, _plan, { signal }) {
+      const [gateway] = await list({ InternetGatewayIds: [ref.id] }, signal);
+      const VpcId = gateway && vpcOf(gateway);
+      if (VpcId !== undefined) {
+        const detach = new DetachInternetGatewayCommand({ InternetGatewayId: ref.id, VpcId });
+        await unlessGone(ec2.send(detach, { abortSignal: signal }));
+      }
+      const command = new DeleteInternetGatewayCommand({ InternetGatewayId: ref.id });
+      await unlessGone(ec2.send(command, { abortSignal: signal }));
+    },
+  };
+}
+
+const vpcOf = (gateway: InternetGateway): string | undefined => gateway.Attachments?.[0]?.VpcId;
+
+/** Of all partitions; only interface endpoints have other names in some. */
+const serviceOf = ({ region }: PlanOf<'s3-endpoint'>): string => `com.amazonaws.${region}.s3`;
+
+export const s3EndpointEffect = ({
+  ec2,
+}: Pick<Clients, 'ec2'>): Effect<PlanOf<'s3-endpoint'>, RefOf<'s3-endpoint'>> => ({
+  ...byTags({
+    list: async (Filters, abortSignal) => {
+      const pages = paginateDescribeVpcEndpoints({ client: ec2 }, { Filters }, { abortSignal });
+      const endpoints = await everything(pages, ({ VpcEndpoints }) => VpcEndpoints);
+      return endpoints.filter(({ State = '' }) => State.toLowerCase() !== 'deleted');
+    },
+    refOf: ({ VpcEndpointId }) => ({ id: given(VpcEndpointId, 'VpcEndpointId') }),
+    compare: ({ VpcId, ServiceName, RouteTableIds = [] }, plan: PlanOf<'s3-endpoint'>) => ({
+      VPC: [VpcId, plan.vpcId],
+      service: [ServiceName, serviceOf(plan)],
+      'route tables': [RouteTableIds.toSorted(), plan.routeTableIds.toSorted()],
+    }),
+    isLeaving: ({ State = '' }) => State.toLowerCase() === 'deleting',
+  }),
+
+  async create(plan, { tags, token, signal }) {
+    const command = new CreateVpcEndpointCommand({
+      VpcEndpointType: 'Gateway',
+      VpcId: plan.vpcId,
+      ServiceName: serviceOf(plan),
+      RouteTableIds: plan.routeTableIds,
+      ClientToken: token,
+      TagSpecifications: tagAtCreation(tags, 'vpc-endpoint'),
+    });
+    const { VpcEndpoint } = await ec2.send(command, { abortSignal: signal });
+    return { id: given(VpcEndpoint?.VpcEndpointId, 'VpcEndpointId') };
+  },
+
+  /** EC2 answers with what it refused instead of refusing the request. */
+  async remove(ref, _plan, { signal }) {
+    const command = new DeleteVpcEndpointsCommand({ VpcEndpointIds: [ref.id] });
+    const { Unsuccessful = [] } = (await orAbsent(ec2.send(command, { abortSignal: signal }))) ?? {};
+    const refused = Unsuccessful.find(({ Error: why }) => !why?.Code?.endsWith('NotFound'))?.Error;
+    if (refused !== undefined)
+      throw new ZonewrightError(
+        'CloudRefused',
+        `Cannot delete "${ref.id}": ${refused.Code}: ${refused.Message}`,
+      );
+  },
+});

@@ -1,0 +1,115 @@
+import type { V1Node } from '@kubernetes/client-node';
+import { Context } from '@temporalio/activity';
+import { NotYet } from '../../domain/errors.ts';
+import { carriedBy, illNodes, type NodeState, type Wanted } from '../../domain/cluster.ts';
+import { loadOf, type NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
+import { mustGo, type PodView } from '../../domain/zone/kubernetes/pods.ts';
+import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
+import {
+  instanceOf,
+  labelsOn,
+  readNodeOf,
+  uidOf,
+  unreadiness,
+  type NodePlan,
+} from '../cloud/kubernetes/nodes.ts';
+import { budgetsOfZone, podsByNode, podsOn, podView } from '../cloud/kubernetes/pods.ts';
+import type { NoInput } from '../iam/account-queries.ts';
+import { asActivity } from '../runtime/failures.ts';
+import { temporalNow } from '../runtime/clock.ts';
+
+export interface NodeSeen extends NodeLoad {
+  /** Uid of the Node object; absent where Kubernetes knows no node of this instance. */
+  readonly uid?: string;
+  readonly ready: boolean;
+  /** True when it was cordoned before. */
+  readonly cordoned: boolean;
+}
+
+const DELAY_MS = 1_000;
+
+export const nodeLooks = (access: KubernetesAccess) => {
+  const signalOf = () => Context.current().cancellationSignal;
+  const cluster = () => connectKubernetes(access, signalOf());
+  return {
+    /** What a node carries, and which disruption budgets will keep it there. */
+    'node.look': asActivity('look at the node', async (plan: NodePlan): Promise<NodeSeen> => {
+      const [node, pods, budgets] = await Promise.all([
+        readNodeOf(access, plan, signalOf()),
+        podsOn(cluster(), plan.node),
+        budgetsOfZone(cluster()),
+      ]);
+      return {
+        ...(node === undefined ? {} : { uid: uidOf(node) }),
+        ready: node !== undefined && unreadiness(node) === undefined,
+        cordoned: node?.spec?.unschedulable === true,
+        ...loadOf(pods.map(podView), budgets, temporalNow()),
+      };
+    }),
+
+    /** Some labels of a node as they are now; waits for the node where there is none. */
+    'node.labels': asActivity(
+      'look at the labels',
+      async ({ keys, ...plan }: NodePlan & { readonly keys: readonly string[] }) => {
+        const node = await readNodeOf(access, plan, signalOf());
+        if (node) return labelsOn(node, keys);
+        throw new NotYet(`waiting for node "${plan.node}" of instance "${plan.instanceId}"`, DELAY_MS);
+      },
+    ),
+
+    /** Every node, whether it is ready and what it carries. */
+    'nodes.look': asActivity(
+      'look at the nodes',
+      async ({ onlyIll }: Wanted): Promise<readonly NodeState[]> => {
+        const [{ items }, pods] = await Promise.all([cluster().core.listNode(), podsByNode(cluster())]);
+        const all = items.map((node) => nodeState(node, pods));
+        return onlyIll ? illNodes(all) : all;
+      },
+    ),
+
+    /** Instances of all nodes that the API server knows. */
+    'nodes.list': asActivity('list nodes', async (_input: NoInput): Promise<readonly string[]> => {
+      const { items } = await cluster().core.listNode();
+      return items.flatMap((node) => instanceOf(node) ?? []);
+    }),
+
+    /** Waits until each of these instances has a node that is ready. */
+    'nodes.ready': asActivity(
+      'check nodes',
+      async ({ instanceIds }: { readonly instanceIds: readonly string[] }) => {
+        const nodes = new Map(
+          (await cluster().core.listNode()).items.map((node) => [instanceOf(node), node]),
+        );
+        const late = instanceIds.flatMap((id) => {
+          const node = nodes.get(id);
+          const why = node ? unreadiness(node) : 'it has not registered';
+          return why === undefined ? [] : [`${id}: ${why}`];
+        });
+        if (late.length > 0)
+          throw new NotYet(
+            `waiting for ${late.length} of ${instanceIds.length} nodes: ${late.join('; ')}`,
+            DELAY_MS,
+          );
+      },
+    ),
+
+    /** Waits until nothing that must go is left on a node whose machine is off. */
+    'node.empty': asActivity('wait for the node', async (plan: NodePlan) => {
+      const pods = (await podsOn(cluster(), plan.node)).map(podView).filter(mustGo);
+      if (pods.length === 0) return;
+      throw new NotYet(`waiting until ${pods.map(({ pod }) => pod).join(', ')} are taken away`, DELAY_MS);
+    }),
+  };
+};
+
+function nodeState(node: V1Node, pods: ReadonlyMap<string, readonly PodView[]>): NodeState {
+  const name = node.metadata?.name ?? '';
+  const unready = unreadiness(node);
+  return {
+    node: name,
+    instanceId: instanceOf(node) ?? '',
+    ...(unready === undefined ? {} : { unready }),
+    cordoned: node.spec?.unschedulable === true,
+    ...carriedBy(pods.get(name) ?? []),
+  };
+}

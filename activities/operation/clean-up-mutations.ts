@@ -1,0 +1,232 @@
+import type { S3Client } from '@aws-sdk/client-s3';
+import { Context } from '@temporalio/activity';
+import { WorkflowNotFoundError, type Client, type WorkflowExecutionInfo } from '@temporalio/client';
+import { defaultPayloadConverter, type Payload } from '@temporalio/common';
+import type { temporal } from '@temporalio/proto';
+import { z } from 'zod';
+import type { CutOff } from '../../domain/operations/terminated.ts';
+import type { Past, StepView } from '../../domain/explain.ts';
+import { operationFolder, runText } from '../../domain/store/operation-text.ts';
+import { firstRunOf, operationOf, workflowIdOf } from '../../domain/operations/operation-id.ts';
+import type { OperationInput } from '../../domain/operations/row.ts';
+import { reasonSuffix } from '../../domain/text/people.ts';
+import { printable } from '../../domain/text/printable.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { FORMAT_METADATA, readStored, skipUnreadable } from '../../domain/store/formats.ts';
+import { queryMatch } from '../../domain/text/visibility-query.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { isAlreadyThere } from '../cloud/aws/errors.ts';
+import { putObject, readObject } from '../cloud/store/objects.ts';
+import { mustReadPages, planStore } from '../cloud/store/plans.ts';
+import type { Effects } from '../runtime/handler-types.ts';
+import { asActivity } from '../runtime/failures.ts';
+import type { ActivitySettings } from '../settings.ts';
+import { livesOf } from '../lock/operation-liveness.ts';
+
+const QUERY = `${SEARCH_ATTRIBUTES.operation} IS NOT NULL AND (ExecutionStatus = 'Terminated' OR ExecutionStatus = 'TimedOut')`;
+
+interface Wanted {
+  readonly most: number;
+  readonly environment: string;
+}
+
+/** What operations owe that were cut off. */
+export const cutOffActs = (
+  { s3 }: Pick<Clients, 's3'>,
+  effects: FirstMade,
+  temporal: Client,
+  { bucket }: Pick<ActivitySettings, 'bucket'>,
+) => {
+  /** Written once, as by the operation itself: where there is one, it stays. */
+  async function leaveRecord({ operation, workflowId, type, outcome, endedAt }: CutOff, runId: string) {
+    const signal = Context.current().cancellationSignal;
+    const name = { bucket, key: `${operationFolder(operation)}1.json` };
+    if (await readObject(s3, name, signal)) return;
+    const { events } = await temporal.workflow.getHandle(workflowId, runId).fetchHistory();
+    const history = events ?? [];
+    const { earlier, ...input } = inputIn(history);
+    const began = new Date(Number(history[0]?.eventTime?.seconds ?? 0) * 1_000).toISOString();
+    const startedAt = earlier?.startedAt ?? began;
+    const { decisions, steps } = await pastOf(operation, earlier);
+    const content = {
+      ...{ operation, workflowId, type, input, startedAt, endedAt },
+      ...{ outcome, error: endIn(history), decisions, steps: [...steps, ...stepsIn(history)] },
+    };
+    try {
+      await putObject(
+        s3,
+        name,
+        JSON.stringify(content),
+        { ifNew: true },
+        { signal, metadata: FORMAT_METADATA },
+      );
+    } catch (error) {
+      if (!isAlreadyThere(error)) throw error;
+    }
+  }
+
+  /** What the runs before the last one have left of an operation. */
+  async function pastOf(
+    operation: string,
+    earlier: OperationInput['earlier'],
+  ): Promise<Pick<Past, 'decisions' | 'steps'>> {
+    if (earlier === undefined) return { decisions: [], steps: [] };
+    const text = { operation, of: runText(earlier.runs) };
+    const signal = Context.current().cancellationSignal;
+    const left = await mustReadPages(planStore(s3, bucket), text, earlier.pages, signal);
+    return (JSON.parse(left) as { readonly account: Past }).account;
+  }
+
+  return {
+    /** Writes the records that are missing; answers the operations, the latest first, those that are forgotten last. */
+    'records.complete': asActivity(
+      'write missing records',
+      async ({ most, environment }: Wanted): Promise<readonly CutOff[]> => {
+        const found: CutOff[] = [];
+        for await (const info of temporal.workflow.list({ query: QUERY })) {
+          const one = cutOffOf(info);
+          if (await isAtWork(temporal, info)) continue; // it was reset and goes on
+          await leaveRecord(one, info.runId);
+          found.push(one);
+          if (found.length === most) return found;
+        }
+        const signal = Context.current().cancellationSignal;
+        const others = await forgotten(effects, temporal, { s3, bucket, environment }, signal);
+        return [...found, ...others].slice(0, most);
+      },
+    ),
+  };
+};
+
+function cutOffOf(info: WorkflowExecutionInfo): CutOff {
+  const [zone] = info.searchAttributes[SEARCH_ATTRIBUTES.zone] ?? [];
+  return {
+    operation: operationOf(info),
+    workflowId: info.workflowId,
+    type: info.type,
+    ...(zone === undefined ? {} : { zone: String(zone) }),
+    outcome: info.status.name === 'TERMINATED' ? 'terminated' : 'timed out',
+    endedAt: (info.closeTime ?? new Date()).toISOString(),
+  };
+}
+
+async function isAtWork(temporal: Client, info: WorkflowExecutionInfo): Promise<boolean> {
+  const { operation, workflowId, type } = cutOffOf(info);
+  const holder = { operation, workflowId, firstRunId: firstRunOf(info), type };
+  return (await livesOf(temporal, [holder])).get(operation) === 'at work';
+}
+
+/** Whoever works on no zone makes these before anything else, and they go last. */
+export type FirstMade = Pick<Effects, 'vpc' | 'role'>;
+
+interface Where {
+  readonly s3: S3Client;
+  readonly bucket: string;
+  readonly environment: string;
+}
+
+/** Operations that left something outside of zones, and of which Temporal knows nothing any more. */
+export async function forgotten(
+  effects: FirstMade,
+  temporal: Client,
+  where: Where,
+  signal: AbortSignal,
+): Promise<CutOff[]> {
+  const { environment } = where;
+  const left = await Promise.all(
+    [effects.vpc, effects.role].map(({ leftovers }) =>
+      leftovers === 'with its parent' ? [] : leftovers({ environment }, { signal }),
+    ),
+  );
+  const mine = left.flat().filter(({ zone }) => zone === undefined);
+  const found: CutOff[] = [];
+  for (const operation of new Set(mine.flatMap((one) => one.operation ?? [])))
+    if (!(await isKnown(temporal, operation))) found.push(await asRecorded(where, operation, signal));
+  return found;
+}
+
+/** Whoever is at work is the latest run of its workflow id, which the server knows at once; others it lists. */
+async function isKnown(temporal: Client, operation: string): Promise<boolean> {
+  const workflowId = workflowIdOf(operation);
+  try {
+    if (operationOf(await temporal.workflow.getHandle(workflowId).describe()) === operation) return true;
+  } catch (error) {
+    if (error instanceof WorkflowNotFoundError) return false;
+    throw error;
+  }
+  for await (const run of temporal.workflow.list({ query: queryMatch('WorkflowId', workflowId) }))
+    if (operationOf(run) === operation) return true;
+  return false;
+}
+
+const endingSchema = z.object({ type: z.string(), outcome: z.string() });
+
+/** Without a readable record the operation may still be running, on another Temporal server. */
+export async function asRecorded(
+  { s3, bucket }: Where,
+  operation: string,
+  signal: AbortSignal,
+): Promise<CutOff> {
+  const key = `${operationFolder(operation)}1.json`;
+  const reading = readObject(s3, { bucket, key }, signal).then(
+    (object) => object && readStored(endingSchema, object.text, `record "${key}"`),
+  );
+  const ending = await skipUnreadable(reading, ({ message }) => Context.current().log.warn(message));
+  const about = { operation, workflowId: workflowIdOf(operation) };
+  if (ending === undefined) return { ...about, type: 'unknown', outcome: 'unknown' };
+  return { ...about, type: ending.type, outcome: ending.outcome === 'kept' ? 'kept' : 'forgotten' };
+}
+
+// What the history of an operation says of it, for one that cannot say so itself any more.
+
+type Event = temporal.api.history.v1.IHistoryEvent;
+type Payloads = temporal.api.common.v1.IPayloads | null | undefined;
+
+const first = <T>(payloads: Payloads): T | undefined => {
+  const [payload] = payloads?.payloads ?? [];
+  return payload && defaultPayloadConverter.fromPayload<T>(payload as Payload);
+};
+
+const timeOf = ({ eventTime }: Event): string =>
+  new Date(Number(eventTime?.seconds ?? 0) * 1_000).toISOString();
+
+/** What it was started with. */
+const inputIn = (events: readonly Event[]): Partial<OperationInput> =>
+  first(events[0]?.workflowExecutionStartedEventAttributes?.input) ?? {};
+
+/** Who terminated it and why. */
+function endIn(events: readonly Event[]): string {
+  const terminated = events.at(-1)?.workflowExecutionTerminatedEventAttributes;
+  if (!terminated) return 'it took longer than it may';
+  return `terminated by ${printable(terminated.identity || 'somebody')}${reasonSuffix(terminated.reason ?? '')}`;
+}
+
+/** Its steps as far as they came. One that was asked for and never answered may have taken effect: it is `left`. */
+function stepsIn(events: readonly Event[]): StepView[] {
+  const steps = new Map<string, StepView>();
+  const scheduled = new Map<string, { readonly step: string; readonly verb: string }>();
+  for (const event of events) {
+    const asked = event.activityTaskScheduledEventAttributes;
+    if (asked) {
+      const [, verb = ''] = asked.activityType?.name?.split('.') ?? [];
+      const step = first<{ owner?: { step?: string } } | null>(asked.input)?.owner?.step;
+      if (step === undefined || !['create', 'delete'].includes(verb)) continue;
+      scheduled.set(String(event.eventId), { step, verb });
+      if (verb === 'create')
+        steps.set(step, { step, summary: step, state: 'left', startedAt: timeOf(event) });
+    }
+    const answered = event.activityTaskCompletedEventAttributes;
+    const about = answered && scheduled.get(String(answered.scheduledEventId));
+    const view = about && steps.get(about.step);
+    if (!view) continue;
+    const made = first<{ id?: string } | null>(answered.result)?.id;
+    const state = about.verb === 'create' ? 'done' : 'undone';
+    steps.set(about.step, {
+      ...view,
+      state,
+      endedAt: timeOf(event),
+      ...(made === undefined ? {} : { made }),
+    });
+  }
+  return [...steps.values()];
+}

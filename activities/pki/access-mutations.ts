@@ -1,0 +1,144 @@
+import { GetCallerIdentityCommand, type STSClient } from '@aws-sdk/client-sts';
+import type { HttpRequest } from '@smithy/types';
+import { Context } from '@temporalio/activity';
+import {
+  accessRequestSchema,
+  groupOf,
+  passRecordKey,
+  provenText,
+  PROVES,
+  type AccessRequest,
+  type Pass,
+  type PassRecord,
+  type People,
+} from '../../domain/access.ts';
+import { DAY, HOUR } from '../../domain/durations.ts';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { sha256Hex } from '../../domain/hash.ts';
+import { parse } from '../../domain/input/parse.ts';
+import type { AuthorityId } from '../../domain/pki/authorities.ts';
+import { authoritiesFolder } from '../../domain/zone/steps/access-steps.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { isAlreadyThere } from '../cloud/aws/errors.ts';
+import { putObject } from '../cloud/store/objects.ts';
+import { asActivity } from '../runtime/failures.ts';
+import { openAuthority } from './authority-store.ts';
+import { serialFor } from './authority.ts';
+import { beginningOf } from './certificate.ts';
+import { signKey, strongKey } from './sign-request.ts';
+import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
+
+/** What people are given. It needs no lease: who looks after a zone comes in whatever works on it. */
+export const accessActs = (
+  clients: Pick<Clients, 's3' | 'kms' | 'sts'>,
+  { bucket, people = {} }: { readonly bucket: string; readonly people?: People | undefined },
+) => ({
+  /** Tried again, it gives and writes down the same. */
+  'access.grant': asActivity('let a person in', async (raw: AccessRequest): Promise<Pass> => {
+    const request = parse(accessRequestSchema, raw, 'the request for access');
+    const { info, cancellationSignal: signal } = Context.current();
+    const aws = await callerOf(clients.sts, request, signal);
+    const [person, { may } = { may: undefined }] =
+      Object.entries(people).find(([, one]) => one.aws === aws) ?? [];
+    if (person === undefined || may === undefined)
+      throw new ZonewrightError(
+        'GateFailed',
+        `Cannot let "${aws}" into zone "${request.zone}": it is nobody of "people" in the context of the workers that sign`,
+      );
+    const { zone, publicKey } = request;
+    const issuedAt = new Date(info.scheduledTimestampMs);
+    const record: PassRecord = {
+      ...{ format: 1, zone, person, may, aws, serial: serialFor(zone, publicKey, issuedAt.toISOString()) },
+      ...{
+        issuedAt: issuedAt.toISOString(),
+        expiresAt: new Date(issuedAt.getTime() + HOUR).toISOString(),
+      },
+    };
+    const open = (profile: AuthorityId) => {
+      const prefix = authoritiesFolder({ facts: { storePrefix: '' }, zone });
+      return openAuthority(clients, { bucket, prefix, profile }, signal);
+    };
+    const authorities = await Promise.all([open('kubernetes'), open('ssh-people'), open('ssh-hosts')]);
+    const pass = sign(record, publicKey, authorities);
+    await writeDown(clients.s3, bucket, record, signal);
+    return pass;
+  }),
+});
+
+type Authority = Awaited<ReturnType<typeof openAuthority>>;
+
+function sign(
+  { person, may, serial, issuedAt, expiresAt }: PassRecord,
+  publicKey: string,
+  [kubernetes, sshPeople, sshHosts]: readonly [Authority, Authority, Authority],
+): Pass {
+  const notBefore = beginningOf(new Date(issuedAt));
+  const to = new Date(expiresAt);
+  const profile = {
+    ...{ id: person, commonName: person, organization: groupOf(may), dnsNames: [], ipAddresses: [] },
+    usages: ['client'],
+    lifetimeDays: (to.getTime() - notBefore.getTime()) / DAY,
+  } as const;
+  const key = strongKey(publicKey, person);
+  const ssh = { of: 'person', publicKey, keyId: person, principals: [may], from: notBefore, to } as const;
+  return {
+    ...{ person, may, expiresAt },
+    certificate: signKey(key, { profile, authority: kubernetes, notBefore, serial }),
+    authority: kubernetes.certificatePem,
+    sshCertificate: signSshCertificate(ssh, sshPeople),
+    sshAuthority: sshPublicKey(sshHosts.certificatePem),
+  };
+}
+
+async function writeDown(
+  s3: Clients['s3'],
+  bucket: string,
+  record: PassRecord,
+  signal: AbortSignal,
+): Promise<void> {
+  const name = { bucket, key: passRecordKey(record.zone, record) };
+  try {
+    await putObject(s3, name, JSON.stringify(record), { ifNew: true }, { signal });
+  } catch (error) {
+    if (!isAlreadyThere(error)) throw error;
+  }
+}
+
+// Who a person is, by AWS's word: they sign a request to STS, and the signer sends it.
+
+/** Nothing else of a proof reaches STS: neither another action nor another host can be asked for with it. */
+const OF_PROOFS = new Set([
+  ...['authorization', 'host', 'content-type', 'x-amz-date', 'x-amz-security-token', 'x-amz-content-sha256'],
+  ...['amz-sdk-invocation-id', 'amz-sdk-request', 'x-amz-user-agent', PROVES],
+]);
+
+/**
+ * The ARN of who signed a request for access.
+ *
+ * @throws {ZonewrightError} `GateFailed` when it was signed for another zone or key; what STS says when it takes it from nobody
+ */
+async function callerOf(
+  sts: STSClient,
+  { proof, ...request }: AccessRequest,
+  signal: AbortSignal,
+): Promise<string> {
+  const signed = /SignedHeaders=([^,\s]+)/.exec(proof['authorization'] ?? '')?.[1]?.split(';') ?? [];
+  if (!signed.includes(PROVES) || proof[PROVES] !== sha256Hex(provenText(request)))
+    throw new ZonewrightError(
+      'GateFailed',
+      `Cannot let anybody into zone "${request.zone}": the proof was not signed for this zone and key`,
+    );
+  const command = new GetCallerIdentityCommand({});
+  const headers = Object.fromEntries(Object.entries(proof).filter(([name]) => OF_PROOFS.has(name)));
+  command.middlewareStack.add(
+    (next) => (args) => {
+      // In place of the worker's own signature.
+      const sent = args.request as HttpRequest;
+      sent.headers = { 'content-length': sent.headers['content-length'] ?? '', ...headers };
+      return next(args);
+    },
+    { name: 'asSigned', step: 'deserialize', priority: 'low' },
+  );
+  const { Arn = '' } = await sts.send(command, { abortSignal: signal });
+  return Arn;
+}

@@ -1,0 +1,99 @@
+import { machineCertificatesSchema, type MachineCertificates } from '../../domain/machine-config.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import { FORMAT_METADATA, readStored } from '../../domain/store/formats.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { mayChange } from '../cloud/mutation-guard.ts';
+import {
+  attemptOfObject,
+  deleteVersions,
+  ownsObject,
+  putObject,
+  readObject,
+  versionsBelow,
+} from '../cloud/store/objects.ts';
+import { objectsInScope } from '../cloud/store/owned-objects.ts';
+import { differences, leftoverOf } from '../cloud/aws/tags.ts';
+import type { Effect, EffectSettings } from '../runtime/handler-types.ts';
+import { parseCertificate } from './certificate.ts';
+import { existingRequests, keysOf, profilesOf, requestsOf, signAll } from './machine-document.ts';
+import { mustBeMachine } from './verify-machine.ts';
+import type { StoreSettings } from '../store/document-handler.ts';
+
+type Plan = PlanOf<'machine-certificates'>;
+type Ref = RefOf<'machine-certificates'>;
+
+/**
+ * All certificates of a machine, put as one document. Signing the same requests again gives the same certificates, so
+ * a second attempt writes what the first one wrote.
+ */
+export const machineCertificatesEffect = (
+  clients: Pick<Clients, 'ec2' | 's3' | 'kms'>,
+  { bucket, pollMs }: StoreSettings & Pick<EffectSettings, 'pollMs'>,
+): Effect<Plan, Ref> => ({
+  async describe(plan, { owner, signal }) {
+    const object = await readObject(clients.s3, resultName(plan), signal);
+    if (!object) return [];
+    const document = readStored(machineCertificatesSchema, object.text, resultName(plan).key);
+    const planned = profilesOf(plan).map(({ id }) => id);
+    // Beside them are those of services, which come and go.
+    const own = Object.keys(document.certificates).filter((id) => planned.includes(id));
+    // A machine with an older image has asked for fewer.
+    const asked = own.length < planned.length ? await existingRequests(clients, plan, [], signal) : [];
+    const expected = asked.length > 0 ? asked.map(({ profile }) => profile.id) : planned;
+    return [
+      {
+        ref: refOf(plan, document),
+        owned: ownsObject(owner, object),
+        attempt: attemptOfObject(object),
+        mismatch: differences({ certificates: [own.toSorted(), expected.toSorted()] }),
+      },
+    ];
+  },
+
+  async create(plan, { owner, tags, signal }) {
+    const requests = await requestsOf(clients, plan, { pollMs, signal });
+    // The keys of a zone sign for who holds it, and only what is so.
+    await mayChange('a signature', `${plan.authorities}/`);
+    await mustBeMachine(clients, plan, owner, signal);
+    const document = await signAll(clients, plan, requests, signal);
+    await putObject(
+      clients.s3,
+      resultName(plan),
+      JSON.stringify(document),
+      { ifNew: true },
+      { tags, signal, metadata: FORMAT_METADATA },
+    );
+    return refOf(plan, document);
+  },
+
+  /** With the requests that it answers, and secrets. Reports and logs of the machine stay: they are evidence. */
+  async remove(ref, plan, { signal }) {
+    const from = plan?.bucket ?? bucket;
+    const folder = ref.id.slice(0, ref.id.lastIndexOf('/') + 1);
+    const versions = await versionsBelow(clients.s3, from, folder, signal);
+    const below = ['secrets/', 'csr/'].flatMap((name) =>
+      versions.filter(({ key }) => key.startsWith(folder + name)),
+    );
+    await deleteVersions(clients.s3, from, below, signal);
+    // Last: a repeat finds the others by it.
+    await deleteVersions(
+      clients.s3,
+      from,
+      versions.filter(({ key }) => key === ref.id),
+      signal,
+    );
+  },
+
+  async leftovers(scope, { signal }) {
+    const isResult = (key: string) => key.endsWith('/certificates.json');
+    const mine = await objectsInScope(clients.s3, bucket, 'machines/', isResult, scope, signal);
+    return mine.map(({ key, tags }) => leftoverOf({ id: key, serials: [] }, tags));
+  },
+});
+
+const resultName = (plan: Plan) => ({ bucket: plan.bucket, key: keysOf(plan).certificates });
+
+const refOf = (plan: Plan, { certificates }: MachineCertificates): Ref => ({
+  id: resultName(plan).key,
+  serials: Object.values(certificates).map((pem) => parseCertificate(pem).serial),
+});

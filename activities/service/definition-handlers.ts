@@ -1,0 +1,84 @@
+import { isDeepStrictEqual } from 'node:util';
+import { serviceUser } from '../../domain/discovery/access.ts';
+import { definitionKey } from '../../domain/discovery/keys.ts';
+import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import { mustBeFree } from '../../domain/services/plan/free-names.ts';
+import { placedLabel } from '../../domain/zone/spec/node-labels.ts';
+import { ensureUser, removeUser, withDiscovery } from '../cloud/etcd/discovery.ts';
+import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
+import { isPlaced, place } from '../cloud/kubernetes/placements.ts';
+import { openWorkerPort } from '../cloud/kubernetes/worker-ports.ts';
+import type { Effect } from '../runtime/handler-types.ts';
+import type { ServicesAccess } from './access.ts';
+import { claimDefinition, writeDefinition } from './definitions.ts';
+import { readRouting } from './routing.ts';
+
+/** Its natural name says whose it is: a service has one definition, and its lease one writer. */
+export function serviceDefinitionEffect({
+  discovery,
+  kubernetes,
+}: ServicesAccess): Effect<PlanOf<'service-definition'>, RefOf<'service-definition'>> {
+  return {
+    async describe(plan) {
+      const { definition: found } = await readRouting(discovery, plan.service);
+      if (!isDeepStrictEqual(found, plan.definition) || isDeepStrictEqual(found, plan.before)) return [];
+      return [{ ref: { id: definitionKey(plan.service) }, owned: true, attempt: 0, mismatch: [] }];
+    },
+
+    /** What others have is refused here whoever asks: plans know only what was recorded. */
+    async create({ service, definition }) {
+      await claimDefinition(discovery, service, definition, (held) =>
+        mustBeFree('the zone', { [service]: definition }, held),
+      );
+      return { id: definitionKey(service) };
+    },
+
+    /** A service that has been a user stays one while it is there: its old instances may still need that. */
+    async complete(ref, { service, definition, before }, { signal }) {
+      if (definition.coordination)
+        await withDiscovery(discovery, (client) => ensureUser(client, serviceUser(service)));
+      if (definition.workerPort !== undefined || before?.workerPort !== undefined)
+        await openWorkerPort(connectKubernetes(kubernetes, signal), service, definition.workerPort);
+      return ref;
+    },
+
+    /** What it was before; gone where it was not. */
+    async remove(_ref, plan, { signal }) {
+      if (!plan) return;
+      const { service, definition, before } = plan;
+      await writeDefinition(discovery, service, before && JSON.stringify(before));
+      if (definition.coordination && !before)
+        await withDiscovery(discovery, (client) => removeUser(client, serviceUser(service)));
+      if (definition.workerPort !== undefined || before?.workerPort !== undefined)
+        await openWorkerPort(connectKubernetes(kubernetes, signal), service, before?.workerPort);
+    },
+
+    leftovers: 'with its parent',
+  };
+}
+
+/**
+ * Its natural name says whose it is: a service has one placement, and its lease one writer. Several nodes change,
+ * so whatever is not as it was before counts as begun, and is done to its end or taken back.
+ */
+export const servicePlacementEffect = (
+  access: KubernetesAccess,
+): Effect<PlanOf<'service-placement'>, RefOf<'service-placement'>> => ({
+  async describe({ service, before }, { signal }) {
+    if (await isPlaced(connectKubernetes(access, signal), service, before)) return [];
+    return [{ ref: { id: placedLabel(service) }, owned: true, attempt: 0, mismatch: [] }];
+  },
+
+  create: async ({ service }) => ({ id: placedLabel(service) }),
+
+  async complete(ref, { service, placement }, { signal }) {
+    await place(connectKubernetes(access, signal), service, placement);
+    return ref;
+  },
+
+  async remove(_ref, plan, { signal }) {
+    if (plan) await place(connectKubernetes(access, signal), plan.service, plan.before);
+  },
+
+  leftovers: 'with its parent',
+});

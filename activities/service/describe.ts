@@ -1,0 +1,52 @@
+import type { Definition } from '../../domain/discovery/values.ts';
+import { numbersOf } from '../../domain/services/state/instances.ts';
+import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
+import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
+import { laterAttributes } from '../../domain/services/plan/border-support.ts';
+import type { Generation } from '../../domain/services/state/record.ts';
+import type { ServicesAccess } from './access.ts';
+import { routingOf } from './current-routing.ts';
+import { connectCluster, listPods, listSets } from './stateful-sets.ts';
+
+/** What is found of a service before anything changes. */
+export interface FoundService {
+  readonly generations: readonly (Generation & { readonly announced: number; readonly up: number })[];
+  readonly definition?: Definition;
+  /** Names of autoscalers of its StatefulSets. */
+  readonly autoscalers: readonly string[];
+  readonly frozenSince?: string;
+  /** What this worker knows of `services.yml` beyond what all do; earlier ones say nothing. */
+  readonly known?: readonly string[];
+}
+
+export async function lookAtService(
+  access: ServicesAccess,
+  service: string,
+  signal: AbortSignal,
+): Promise<FoundService> {
+  const api = connectCluster(access.kubernetes, signal);
+  const [sets, pods, routing, scalers] = await Promise.all([
+    listSets(api, service),
+    listPods(api, service),
+    routingOf(access, service),
+    api.autoscaling.listNamespacedHorizontalPodAutoscaler({ namespace: NAMESPACE }),
+  ]);
+  const names = new Set(sets.map(({ name }) => name));
+  const { definition, frozenSince } = routing;
+  return {
+    generations: sets.map(({ generation, version, first, replicas: count }) => {
+      const numbers = numbersOf({ first, count });
+      return {
+        ...{ generation, version, first, count },
+        announced: numbers.filter((number) => routing.hosts.has(number)).length,
+        up: pods.filter((pod) => pod.generation === generation && pod.isUp && !pod.isLeaving).length,
+      };
+    }),
+    ...(definition === undefined ? {} : { definition }),
+    autoscalers: scalers.items
+      .filter(({ spec }) => names.has(spec?.scaleTargetRef.name ?? ''))
+      .map(({ metadata }) => metadata?.name ?? ''),
+    ...(frozenSince === undefined ? {} : { frozenSince }),
+    known: [...laterAttributes(), MACHINE_NAMES_RESERVED],
+  };
+}

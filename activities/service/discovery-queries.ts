@@ -1,0 +1,114 @@
+import type { Etcd3 } from 'etcd3';
+import { readPublicCertificates } from '../../domain/discovery/https.ts';
+import {
+  BORDERS,
+  CHANGED_KEY,
+  FROZEN,
+  HTTPS,
+  NODE_ROUTERS,
+  OVERFULL,
+  PROBLEMS_KEY,
+  ROUTERS,
+  SERVICES,
+} from '../../domain/discovery/keys.ts';
+import { readOverfull } from '../../domain/discovery/quota.ts';
+import { readServices } from '../../domain/discovery/layout.ts';
+import { behind, type Behind } from '../../domain/discovery/routers.ts';
+import { problemSchema, routerReportSchema, type DiscoveryState } from '../../domain/discovery/values.ts';
+import { NotYet } from '../../domain/errors.ts';
+import { readPrefix, withDiscovery } from '../cloud/etcd/discovery.ts';
+import type { EtcdAccess } from '../cloud/etcd/client.ts';
+import { asActivity } from '../runtime/failures.ts';
+import { ageMs } from '../runtime/clock.ts';
+import type { Wanted } from '../../domain/cluster.ts';
+
+const DELAY_MS = 500;
+
+export interface LoadedCheck {
+  readonly revision: number;
+  /**
+   * Also waits until no process of a router routes by an older revision: connections from before the reload have
+   * ended. Requests over HTTP come to that in seconds, TCP connections when their clients close them.
+   */
+  readonly drained?: boolean;
+}
+
+export const discoveryLooks = (access: EtcdAccess) => ({
+  /**
+   * Waits until every router has loaded a revision. A border whose router is silent counts as absent once its lease
+   * and a reload would have ended since the check began; the result names it.
+   */
+  'discovery.loaded': asActivity('check routers', async (check: LoadedCheck) => {
+    const routers = await withDiscovery(access, routersOf);
+    const found = behind(routers, { ...check, waitedMs: ageMs() });
+    if (found.waiting.length > 0) throw notLoaded(check, found);
+    return { routers: Object.keys(routers), silent: found.silent };
+  }),
+
+  /** All that routers are told, and how far they are; without the former where only what is ill is asked for. */
+  'discovery.look': asActivity('look at discovery', async ({ onlyIll }: Wanted) => {
+    const all = await withDiscovery(access, state);
+    return onlyIll ? { ...all, services: {} } : all;
+  }),
+});
+
+async function state(client: Etcd3): Promise<DiscoveryState> {
+  const [services, routers, nodeRouters, frozen, overfull, problems, https] = await Promise.all([
+    readPrefix(client, SERVICES),
+    routersOf(client),
+    nodeRoutersOf(client),
+    readPrefix(client, FROZEN),
+    readPrefix(client, OVERFULL),
+    client.get(PROBLEMS_KEY).string(),
+    readPrefix(client, HTTPS),
+  ]);
+  return {
+    services: Object.fromEntries(readServices(services.entries).services),
+    routers,
+    ...nodeRouters,
+    frozen: frozen.entries.map(({ key }) => key.slice(FROZEN.length)),
+    ...(overfull.entries.length === 0 ? {} : { overfull: readOverfull(overfull.entries) }),
+    problems: problemSchema.array().parse(JSON.parse(problems ?? '[]')),
+    ...(https.entries.length === 0 ? {} : { certificates: readPublicCertificates(https.entries) }),
+  };
+}
+
+async function routersOf(client: Etcd3): Promise<DiscoveryState['routers']> {
+  const [borders, reports] = await Promise.all([readPrefix(client, BORDERS), readPrefix(client, ROUTERS)]);
+  return {
+    ...Object.fromEntries(borders.entries.map(({ key }) => [key.slice(BORDERS.length), null])),
+    ...Object.fromEntries(
+      reports.entries.map(({ key, value }) => [
+        key.slice(ROUTERS.length),
+        routerReportSchema.safeParse(JSON.parse(value)).data ?? null,
+      ]),
+    ),
+  };
+}
+
+const MOST_NAMED = 10;
+
+async function nodeRoutersOf(client: Etcd3): Promise<Pick<DiscoveryState, 'nodeRouters'>> {
+  const [{ entries }, { kvs }] = await Promise.all([
+    readPrefix(client, NODE_ROUTERS),
+    client.get(CHANGED_KEY).exec(),
+  ]);
+  const changed = Number(kvs[0]?.mod_revision ?? 0);
+  const reports = entries.flatMap(({ key, value }) => {
+    const { data } = routerReportSchema.safeParse(JSON.parse(value));
+    return data === undefined ? [] : [[key.slice(NODE_ROUTERS.length), data] as const];
+  });
+  const late = reports.filter(([, { revision, error }]) => revision < changed || error !== undefined);
+  const [count, upToDate] = [reports.length, reports.length - late.length];
+  if (count === 0) return {};
+  return { nodeRouters: { count, upToDate, late: Object.fromEntries(late.slice(0, MOST_NAMED)) } };
+}
+
+function notLoaded({ revision, drained }: LoadedCheck, { waiting }: Behind): NotYet {
+  const what = drained
+    ? `to route by nothing older than revision ${revision}`
+    : `to load revision ${revision}`;
+  return new NotYet(`waiting for routers ${what}: ${waiting.map(({ why }) => why).join('; ')}`, DELAY_MS, {
+    waiting: waiting.map(({ router }) => router),
+  });
+}

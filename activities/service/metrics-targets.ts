@@ -1,0 +1,31 @@
+import { DEFINITIONS, SERVICES } from '../../domain/discovery/keys.ts';
+import { readServices } from '../../domain/discovery/layout.ts';
+import { targetsOf, type TargetGroup } from '../../domain/services/state/metrics-targets.ts';
+import { readPrefix, withDiscovery } from '../cloud/etcd/discovery.ts';
+import type { ServicesAccess } from './access.ts';
+import { definitionsIn } from './definitions.ts';
+import { connectCluster, listSets } from './stateful-sets.ts';
+
+/** Whom the zone's own Prometheus is to ask of its services at this moment, by their `monitoring_endpoints`. */
+export async function targetsIn(
+  { discovery, kubernetes }: ServicesAccess,
+  zone: string,
+  signal: AbortSignal,
+): Promise<TargetGroup[]> {
+  const [definitions, routed] = await withDiscovery(discovery, (client) =>
+    Promise.all([readPrefix(client, DEFINITIONS), readPrefix(client, SERVICES)]),
+  );
+  const monitored = Object.entries(definitionsIn(definitions.entries)).flatMap(([service, { metrics }]) =>
+    metrics === undefined ? [] : [{ service, metrics }],
+  );
+  if (monitored.length === 0) return [];
+  const sets = await listSets(connectCluster(kubernetes, signal));
+  const recorded = monitored.map(({ service, metrics }) => {
+    const generations = sets
+      .filter((set) => set.service === service)
+      .map(({ first, replicas: count }) => ({ first, count }));
+    return [service, { spec: { monitoring_endpoints: metrics }, generations }] as const;
+  });
+  const { services } = readServices(routed.entries);
+  return targetsOf({ zone, recorded: Object.fromEntries(recorded) }, Object.fromEntries(services));
+}

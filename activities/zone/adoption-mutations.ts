@@ -1,0 +1,100 @@
+import { DeleteObjectCommand } from '@aws-sdk/client-s3';
+import { Context } from '@temporalio/activity';
+import { ScheduleAlreadyRunning, WorkflowNotFoundError, type Client } from '@temporalio/client';
+import { scheduleOptions } from '../../domain/schedules.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import {
+  WATCH_TYPE,
+  watchId,
+  watchKey,
+  watchOptions,
+  watchText,
+} from '../../domain/zone/operations/watch.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { readSchedules, readWatch } from '../cloud/store/schedules.ts';
+import { mayChange } from '../cloud/mutation-guard.ts';
+import { mustReadManifest } from '../cloud/store/manifests.ts';
+import { putObject } from '../cloud/store/objects.ts';
+import { asActivity } from '../runtime/failures.ts';
+import type { ActivitySettings } from '../settings.ts';
+
+export interface Revived {
+  /** True when the zone is watched again. */
+  readonly watched: boolean;
+  /** Ids of schedules that were made again. */
+  readonly schedules: readonly string[];
+}
+
+interface WatchWanted extends Pick<ZoneSpec, 'selfReplace'> {
+  readonly zone: string;
+  readonly approvedBy: string;
+}
+
+/** What lives in Temporal for as long as a zone does, and is begun again where Temporal has forgotten it. */
+export const revivalActs = (
+  { s3 }: Pick<Clients, 's3'>,
+  temporal: Client,
+  { bucket }: Pick<ActivitySettings, 'bucket'>,
+) => ({
+  /** Has the zone watched as its file says, in the place of any other watch; by nobody without `selfReplace`. */
+  'zone.watched': asActivity(
+    'begin or end the watch',
+    async ({ zone, selfReplace, approvedBy }: WatchWanted) => {
+      const signal = Context.current().cancellationSignal;
+      const Key = watchKey(zone);
+      if (selfReplace === undefined) {
+        await s3.send(new DeleteObjectCommand({ Bucket: bucket, Key }), { abortSignal: signal });
+        await mayChange('TerminateWorkflowExecution');
+        await temporal.workflow
+          .getHandle(watchId(zone))
+          .terminate(`ended by ${approvedBy}`)
+          .catch((error: unknown) => {
+            if (!(error instanceof WorkflowNotFoundError)) throw error;
+          });
+        return;
+      }
+      const { environment, createdAt } = (
+        await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal)
+      ).manifest;
+      const { afterSeconds, most } = selfReplace;
+      const watch = { zone, environment, bucket, createdAt, approvedBy, most, afterMs: afterSeconds * 1_000 };
+      await putObject(s3, { bucket, key: Key }, watchText(watch), undefined, { signal });
+      await mayChange('StartWorkflowExecution');
+      await temporal.workflow.start(WATCH_TYPE, watchOptions(watch));
+    },
+  ),
+
+  /** Schedules that are there stay as they are; a watch may be one of an older database, with other rules. */
+  'zone.revive': asActivity(
+    'begin watch and schedules again',
+    async ({
+      zone,
+      environment,
+    }: {
+      readonly zone: string;
+      readonly environment: string;
+    }): Promise<Revived> => {
+      const signal = Context.current().cancellationSignal;
+      const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
+      const watch = await readWatch(s3, bucket, zone, signal);
+      const watched = manifest.state === 'active' && watch?.createdAt === manifest.createdAt;
+      if (watched) {
+        await mayChange('StartWorkflowExecution');
+        await temporal.workflow.start(WATCH_TYPE, watchOptions(watch));
+      }
+      const schedules: string[] = [];
+      const warn = ({ message }: Error): void => Context.current().log.warn(message);
+      for (const kept of await readSchedules(s3, bucket, [zone, environment], signal, warn)) {
+        await mayChange('CreateSchedule');
+        try {
+          await temporal.schedule.create(scheduleOptions(kept));
+          schedules.push(kept.id);
+        } catch (error) {
+          if (!(error instanceof ScheduleAlreadyRunning)) throw error;
+        }
+      }
+      return { watched, schedules };
+    },
+  ),
+});

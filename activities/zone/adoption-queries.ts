@@ -1,0 +1,44 @@
+import { Context } from '@temporalio/activity';
+import type { Kind } from '../../domain/resources/index.ts';
+import { LISTED_KINDS, planAdoption, type AdoptionPlan } from '../../domain/zone/operations/adopt.ts';
+import { manifestKey } from '../../domain/zone/state/manifest.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { readHolding } from '../cloud/store/locks.ts';
+import { readSchedules, readWatch } from '../cloud/store/schedules.ts';
+import { mustReadManifest } from '../cloud/store/manifests.ts';
+import type { Effects } from '../runtime/handler-types.ts';
+import { asActivity } from '../runtime/failures.ts';
+import type { ActivitySettings } from '../settings.ts';
+import { findLeftovers, leftOf } from './sweep-queries.ts';
+
+export interface ZoneToAdopt {
+  readonly zone: string;
+  readonly environment: string;
+  /** Whether what is in no manifest is to go. */
+  readonly remove: boolean;
+}
+
+export const adoptionLooks = (
+  { s3 }: Pick<Clients, 's3'>,
+  effects: Partial<Effects>,
+  { bucket }: Pick<ActivitySettings, 'bucket'>,
+) => ({
+  /** What the zone store and AWS say of a zone that Temporal knows nothing of. */
+  'zone.found': asActivity(
+    'look for the zone',
+    async ({ zone, environment, remove }: ZoneToAdopt): Promise<AdoptionPlan> => {
+      const signal = Context.current().cancellationSignal;
+      const wanted = { scope: { zone, environment }, kinds: LISTED_KINDS as Kind[] };
+      const unreadable: string[] = [];
+      const [{ manifest }, { holding }, items, watch, schedules] = await Promise.all([
+        mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal),
+        readHolding(s3, bucket, zone, signal),
+        findLeftovers(effects, wanted, signal),
+        readWatch(s3, bucket, zone, signal),
+        readSchedules(s3, bucket, [zone, environment], signal, ({ message }) => unreadable.push(message)),
+      ]);
+      const listed = items.map((item) => leftOf(item));
+      return planAdoption({ manifest, holding, listed, watch, schedules, unreadable }, remove);
+    },
+  ),
+});

@@ -1,0 +1,27 @@
+import { Context } from '@temporalio/activity';
+import { clusterMade, type ClusterMade } from '../../domain/zone/kubernetes/cluster-resources.ts';
+import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
+import { claimOf, recreatableVolumes } from '../cloud/kubernetes/persistent-volumes.ts';
+import { asActivity } from '../runtime/failures.ts';
+import type { NoInput } from '../iam/account-queries.ts';
+
+export const clusterMadeLooks = (access: KubernetesAccess) => ({
+  /** Volumes and load balancers that were made for what runs in the zone. */
+  'cluster.made': asActivity(
+    'look what the cluster has made',
+    async (_input: NoInput): Promise<ClusterMade> => {
+      const { core } = connectKubernetes(access, Context.current().cancellationSignal);
+      const [volumes, recreatable, services] = await Promise.all([
+        core.listPersistentVolume(),
+        recreatableVolumes(core),
+        core.listServiceForAllNamespaces(),
+      ]);
+      const names = new Set(recreatable.map(({ metadata }) => metadata?.name));
+      const found = volumes.items.map((volume) => {
+        const [name, claim] = [volume.metadata?.name ?? '', claimOf(volume)];
+        return { volume: name, ...(claim === undefined ? {} : { claim }), recreatable: names.has(name) };
+      });
+      return clusterMade(found, services.items.filter(({ spec }) => spec?.type === 'LoadBalancer').length);
+    },
+  ),
+});

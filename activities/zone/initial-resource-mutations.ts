@@ -1,0 +1,103 @@
+import type { S3Client } from '@aws-sdk/client-s3';
+import { ApiException } from '@kubernetes/client-node';
+import { Context } from '@temporalio/activity';
+import { gunzipSync } from 'node:zlib';
+import { z } from 'zod';
+import { NotYet } from '../../domain/errors.ts';
+import { parseExactJson } from '../../domain/input/exact-json.ts';
+import {
+  refOf,
+  type KubernetesObject,
+  type ObjectRef,
+} from '../../domain/zone/kubernetes/initial-resources.ts';
+import { becomesReady } from '../../domain/zone/kubernetes/readiness.ts';
+import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
+import { fromKubernetesError } from '../cloud/kubernetes/errors.ts';
+import { objectsApi } from '../cloud/kubernetes/objects-api.ts';
+import { readStage, type StageRef } from '../cloud/store/rendered-resources.ts';
+import { asActivity } from '../runtime/failures.ts';
+import type { ZoneAccess } from '../zone-access.ts';
+
+export interface ObjectsApplied {
+  /** Of objects that name none. */
+  readonly namespace: string;
+  /** Each as JSON, compressed, in Base64: see `resources.page`. */
+  readonly objects: readonly string[];
+}
+
+const statusSchema = z.object({
+  reason: z.string().optional(),
+  details: z.object({ causes: z.array(z.object({ field: z.string().optional() })).optional() }).optional(),
+});
+
+/** The API server and its webhooks quote what they refuse. Of their answer, this keeps the status, the reason and the names of fields. */
+function withoutContent(error: unknown): unknown {
+  if (!(error instanceof ApiException)) return error;
+  let status: z.output<typeof statusSchema> = {};
+  try {
+    status = statusSchema.parse(JSON.parse(String(error.body)));
+  } catch {
+    // Not a Status object: only the HTTP status is known.
+  }
+  const fields = status.details?.causes?.flatMap(({ field }) => field || []) ?? [];
+  const where = fields.length === 0 ? '' : ` in ${fields.join(', ')}`;
+  const message = `the API server answered ${error.code} ${status.reason ?? 'Failure'}${where}. Its message may quote a secret and is withheld; "kubectl apply --dry-run=server" shows it`;
+  const body = JSON.stringify({ kind: 'Status', code: error.code, reason: status.reason, message });
+  return new ApiException(error.code, message, body, {});
+}
+
+/** @throws {NotYet} until the signer has answered */
+async function sealedObjects(
+  read: ZoneAccess['resourceSecrets'],
+  digest: string,
+): Promise<KubernetesObject[]> {
+  const text = await read?.(digest);
+  if (text === undefined)
+    throw new NotYet('waiting for a pki worker to hand the Secrets to the border', 2_000);
+  return parseExactJson(text) as KubernetesObject[];
+}
+
+/** @param s3 with the border's role, which may read the resources of its own zone */
+export const storedResourceActs = (
+  access: KubernetesAccess,
+  s3: S3Client,
+  resourceSecrets?: ZoneAccess['resourceSecrets'],
+) => ({
+  /** Runs one stage, object by object; again is the same as once. Returns how many objects `resources.ready` has to wait for. */
+  'resources.apply': asActivity('apply objects', async (ref: StageRef): Promise<{ awaited: number }> => {
+    const { action, namespace, objects, awaited } = await readStage(s3, ref);
+    const api = objectsApi(access, Context.current().cancellationSignal);
+    const needsSecrets = action !== 'delete' && objects.some(({ sealedAt }) => sealedAt !== undefined);
+    const sealed = needsSecrets ? await sealedObjects(resourceSecrets, ref.digest) : [];
+    for (const { object, label, sealedAt } of objects) {
+      const whole = sealedAt === undefined ? object : (sealed[sealedAt] as KubernetesObject);
+      try {
+        if (action !== 'delete') await api[action](whole, namespace);
+        else if (!(await api.remove(refOf(object, namespace))))
+          throw new NotYet('it is still terminating', 1_000);
+      } catch (thrown) {
+        const error = sealedAt === undefined ? thrown : withoutContent(thrown);
+        if (error instanceof NotYet)
+          throw new NotYet(`Cannot ${action} ${label} yet: ${error.message}`, error.nextDelayMs);
+        throw fromKubernetesError(`${action} ${label}`, error) ?? error;
+      }
+    }
+    return { awaited: awaited.length };
+  }),
+});
+
+export const initialResourceActs = (access: KubernetesAccess) => ({
+  /** For plans without stages. Applies objects, one after the other; again is the same as once. Returns those that take a while to be ready. */
+  'objects.apply': asActivity(
+    'apply objects',
+    async ({ namespace, objects }: ObjectsApplied): Promise<readonly ObjectRef[]> => {
+      const api = objectsApi(access, Context.current().cancellationSignal);
+      const refs: ObjectRef[] = [];
+      for (const packed of objects) {
+        const object = JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString()) as KubernetesObject;
+        refs.push(await api.apply(object, namespace));
+      }
+      return refs.filter(becomesReady);
+    },
+  ),
+});

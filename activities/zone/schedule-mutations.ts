@@ -1,0 +1,50 @@
+import type { S3Client } from '@aws-sdk/client-s3';
+import { Context } from '@temporalio/activity';
+import { ScheduleNotFoundError, type Client } from '@temporalio/client';
+import { changeRetention, withRules } from '../../domain/etcd/retention-record.ts';
+import { combinedRules, retentionSchema } from '../../domain/etcd/retention.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { limitsOf, scheduleKey, scheduleOptions, storedSchedule } from '../../domain/schedules.ts';
+import { storeOf } from '../cloud/store/backups.ts';
+import { mayChange } from '../cloud/mutation-guard.ts';
+import { putObject } from '../cloud/store/objects.ts';
+import { asActivity } from '../runtime/failures.ts';
+import type { ActivitySettings } from '../settings.ts';
+
+export const scheduleActs = (
+  { s3 }: { readonly s3: S3Client },
+  temporal: Client,
+  { bucket }: Pick<ActivitySettings, 'bucket'>,
+) => ({
+  /**
+   * Rewrites a schedule of 0.1.0: its `retention` moves into the zone's rules, and the zone store gets a copy for `zone adopt`.
+   * Temporal's schedule changes last, so a retry still finds the `retention`.
+   */
+  'schedule.migrate': asActivity('rewrite a schedule', async ({ id }: { readonly id: string }) => {
+    const signal = Context.current().cancellationSignal;
+    const handle = temporal.schedule.getHandle(id);
+    const described = await handle.describe().catch((error: unknown) => {
+      if (error instanceof ScheduleNotFoundError) return undefined;
+      throw error;
+    });
+    if (described === undefined) return;
+    const found = storedSchedule(described);
+    const { retention, ...input } = found.input;
+    if (retention !== undefined) {
+      const rules = parse(retentionSchema, retention, `the retention of schedule "${id}"`);
+      await changeRetention(storeOf(s3, bucket, signal), found.zone, (record) =>
+        withRules(record, combinedRules(record.rules, rules)),
+      );
+    }
+    const schedule = { ...found, input: { ...input, limitMs: limitsOf(found.everyMs).limitMs } };
+    await putObject(s3, { bucket, key: scheduleKey(id) }, JSON.stringify(schedule), undefined, { signal });
+    await mayChange('UpdateSchedule');
+    const { spec, action, policies } = scheduleOptions(schedule);
+    await handle.update(({ state }) => ({
+      spec,
+      action,
+      policies,
+      state: { paused: state.paused, note: state.note ?? '' },
+    }));
+  }),
+});

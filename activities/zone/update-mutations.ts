@@ -1,0 +1,138 @@
+import {
+  CreateTagsCommand,
+  DeleteTagsCommand,
+  paginateDescribeNetworkInterfaces,
+  paginateDescribeVolumes,
+  type EC2Client,
+} from '@aws-sdk/client-ec2';
+import { AddTagsCommand, RemoveTagsCommand } from '@aws-sdk/client-elastic-load-balancing-v2';
+import {
+  TagInstanceProfileCommand,
+  TagRoleCommand,
+  UntagInstanceProfileCommand,
+  UntagRoleCommand,
+} from '@aws-sdk/client-iam';
+import { Context } from '@temporalio/activity';
+import { batchesOf } from '../../domain/batches.ts';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { everything } from '../../domain/pages.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { resources, type Kind, type RefOf } from '../../domain/resources/index.ts';
+import type { Amendment } from '../../domain/zone/operations/amend.ts';
+import { manifestKey, type PartRef } from '../../domain/zone/state/manifest.ts';
+import { TAGGED_KINDS, type Changes } from '../../domain/zone/spec/tags.ts';
+import type { LostZone } from '../../domain/zone/operations/wipe.ts';
+import { BalancedPorts } from '../cloud/aws/load-balancer-ports.ts';
+import type { Clients } from '../cloud/aws/clients.ts';
+import { mayChange } from '../cloud/mutation-guard.ts';
+import { scopeFilters } from '../cloud/aws/tags.ts';
+import { tagHostedZone } from '../dns/hosted-zone-handlers.ts';
+import type { Effects } from '../runtime/handler-types.ts';
+import { asActivity } from '../runtime/failures.ts';
+import { findLeftovers, type AnyEffect } from './sweep-queries.ts';
+
+export const amendActs = (effects: Partial<Effects>) => ({
+  /** Changes a part where it stands; answers what identifies it from now on. */
+  'part.amend': asActivity('change a part', async ({ step, kind, ref, plan, former }: Amendment) => {
+    const signal = Context.current().cancellationSignal;
+    const effect = effects[kind] as AnyEffect | undefined;
+    const { noun, plan: schema } = resources[kind];
+    if (effect?.amend === undefined)
+      throw new ZonewrightError('InvalidInput', `Cannot change "${step}": a ${noun} can only be replaced`);
+    const read = (one: unknown) => parse(schema, one, `the plan of step "${step}"`);
+    return (await effect.amend(ref, read(plan), former.map(read), { signal })) as PartRef;
+  }),
+});
+
+const ELSEWHERE: readonly Kind[] = ['role', 'instance-profile', 'hosted-zone', 'load-balancer'];
+/** EC2 takes a thousand, and advises fewer. */
+const AT_ONCE = 200;
+
+export const tagActs = (
+  { ec2, iam, elb, route53 }: Pick<Clients, 'ec2' | 'iam' | 'elb' | 'route53'>,
+  effects: Partial<Effects>,
+) => ({
+  /** Changes tags of all that bears those of a zone; again is the same as once. */
+  'zone.tagged': asActivity(
+    'tag the zone',
+    async ({ zone, environment, tags }: LostZone & { readonly tags: Changes }) => {
+      const abortSignal = Context.current().cancellationSignal;
+      await mayChange('CreateTags', manifestKey(zone));
+      const scope = { zone, environment };
+      const items = await findLeftovers(effects, { scope, kinds: TAGGED_KINDS }, abortSignal);
+      const refsOf = <K extends Kind>(kind: K) =>
+        items.filter((item) => item.kind === kind).map(({ leftover }) => leftover.ref as RefOf<K>);
+      const Tags = Object.entries(tags).flatMap(([Key, Value]) => (Value === null ? [] : [{ Key, Value }]));
+      const TagKeys = Object.keys(tags).filter((key) => tags[key] === null);
+      // Never with an empty list, by which EC2 deletes all tags. What goes is first: IAM takes "team" and "Team" for one key.
+      const change = async (
+        client: { send(command: never, options: object): unknown },
+        remove: object,
+        add: object,
+      ) => {
+        if (TagKeys.length > 0) await client.send(remove as never, { abortSignal });
+        if (Tags.length > 0) await client.send(add as never, { abortSignal });
+      };
+      const ids = items.filter(({ kind }) => !ELSEWHERE.includes(kind)).map(({ leftover }) => leftover.id);
+      const keys = TagKeys.map((Key) => ({ Key }));
+      for (const Resources of batchesOf(
+        [...new Set([...ids, ...(await ofMachines(ec2, scope, abortSignal))])],
+        AT_ONCE,
+      ))
+        await change(
+          ec2,
+          new DeleteTagsCommand({ Resources, Tags: keys }),
+          new CreateTagsCommand({ Resources, Tags }),
+        );
+      for (const { roleName: RoleName } of refsOf('role'))
+        await change(
+          iam,
+          new UntagRoleCommand({ RoleName, TagKeys }),
+          new TagRoleCommand({ RoleName, Tags }),
+        );
+      for (const { profileName: InstanceProfileName } of refsOf('instance-profile'))
+        await change(
+          iam,
+          new UntagInstanceProfileCommand({ InstanceProfileName, TagKeys }),
+          new TagInstanceProfileCommand({ InstanceProfileName, Tags }),
+        );
+      for (const ResourceArns of (await ofBalancers(elb, refsOf('load-balancer'), abortSignal)).map((arn) => [
+        arn,
+      ]))
+        await change(
+          elb,
+          new RemoveTagsCommand({ ResourceArns, TagKeys }),
+          new AddTagsCommand({ ResourceArns, Tags }),
+        );
+      for (const { id } of refsOf('hosted-zone')) await tagHostedZone(route53, id, tags, abortSignal);
+    },
+  ),
+});
+
+/** Volumes and interfaces, also those that come and go with a machine. */
+async function ofMachines(client: EC2Client, scope: LostZone, abortSignal: AbortSignal): Promise<string[]> {
+  const Filters = scopeFilters(scope);
+  const volumes = await everything(
+    paginateDescribeVolumes({ client }, { Filters }, { abortSignal }),
+    (page) => page.Volumes,
+  );
+  const cards = await everything(
+    paginateDescribeNetworkInterfaces({ client }, { Filters }, { abortSignal }),
+    (page) => page.NetworkInterfaces,
+  );
+  return [
+    ...volumes.flatMap(({ VolumeId }) => VolumeId ?? []),
+    ...cards.flatMap(({ NetworkInterfaceId }) => NetworkInterfaceId ?? []),
+  ];
+}
+
+/** With their groups and listeners. */
+async function ofBalancers(
+  elb: Clients['elb'],
+  refs: readonly RefOf<'load-balancer'>[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const arns = refs.filter(({ dnsName }) => dnsName !== '').map(({ id }) => id);
+  const ports = await Promise.all(arns.map((arn) => new BalancedPorts(elb, arn, signal).list()));
+  return [...arns, ...ports.flat().flatMap(({ group, listener = [] }) => [group, listener].flat())];
+}

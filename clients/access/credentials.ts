@@ -1,0 +1,72 @@
+/** What a person shows to enter a zone: a key that is made here and stays here, and what was signed for it. */
+import { generateKeyPair } from 'node:crypto';
+import { promisify } from 'node:util';
+import { GetCallerIdentityCommand, type STSClient } from '@aws-sdk/client-sts';
+import type { HttpRequest } from '@smithy/types';
+import { WorkflowFailedError } from '@temporalio/client';
+import { withAws } from '../../connections/aws.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { nobodyPolls } from '../../connections/pollers.ts';
+import { withTemporal } from '../../connections/session.ts';
+import { PROVES, provenText, type AccessRequest, type Pass } from '../../domain/access.ts';
+import { sha256Hex } from '../../domain/hash.ts';
+import { QUEUES } from '../../domain/queues.ts';
+import { ask } from '../zones/inspect.ts';
+
+export interface Entry extends Pass {
+  /** PEM. */
+  readonly privateKey: string;
+}
+
+/**
+ * Asks for a pass of an hour, as whom the context's AWS credentials know.
+ *
+ * @throws {ClientError} refused, with the signer's own words
+ */
+export async function enter(zone: string): Promise<Entry> {
+  const { privateKey, publicKey } = await promisify(generateKeyPair)('rsa', {
+    modulusLength: 2048,
+    publicKeyEncoding: { type: 'spki', format: 'pem' },
+    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
+  });
+  const pass = await withTemporal(async ({ context, client }) => {
+    const proof = await withAws(context, ({ sts }) => proofOf(sts, { zone, publicKey }));
+    const request: AccessRequest = { zone, publicKey, proof };
+    return ask<Pass>(client, 'LetIn', request).catch((error: unknown) => {
+      throw error instanceof WorkflowFailedError ? refused(error) : error;
+    });
+  });
+  if (pass === undefined) throw nobodyPolls(QUEUES.pki);
+  return { ...pass, privateKey };
+}
+
+function refused(error: WorkflowFailedError): ClientError {
+  let last: Error = error;
+  while (last.cause instanceof Error) last = last.cause;
+  return new ClientError(EXIT.refused, last.message);
+}
+
+/** The headers of a request by which STS says who signed it; signed here, sent by whom it is shown to. */
+export async function proofOf(
+  sts: STSClient,
+  request: Omit<AccessRequest, 'proof'>,
+): Promise<AccessRequest['proof']> {
+  const command = new GetCallerIdentityCommand({});
+  let signed: AccessRequest['proof'] = {};
+  command.middlewareStack.add(
+    (next) => (args) => {
+      (args.request as HttpRequest).headers[PROVES] = sha256Hex(provenText(request));
+      return next(args);
+    },
+    { name: 'sayWhatFor', step: 'build' },
+  );
+  command.middlewareStack.add(
+    () => (args) => {
+      signed = (args.request as HttpRequest).headers;
+      return Promise.resolve({ response: undefined, output: { $metadata: {} } });
+    },
+    { name: 'keep', step: 'deserialize', priority: 'high' },
+  );
+  await sts.send(command);
+  return signed;
+}

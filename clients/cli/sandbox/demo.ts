@@ -1,0 +1,191 @@
+/** The story that `zonewright start` tells: the six workflows, each started by the command that a user would type. */
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { CODE_ROOT } from '../../../bin/installation.ts';
+import { EXIT, type ExitCode } from '../../../connections/errors.ts';
+import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import { startLoad, type Load, type LoadReport } from '../../../sandbox/load/load.ts';
+import { together } from '../../../sandbox/load/together.ts';
+import { duration } from '../../terminal/output.ts';
+import { commandLine, commandList, shownPath } from '../shell/invocation.ts';
+import type { CommandResult, Narrator } from './narrator.ts';
+
+const SERVICES = join(CODE_ROOT, 'examples/services.yml');
+/** The service in that file. */
+export const SERVICE = 'web';
+const REQUESTS_PER_SECOND = 200;
+
+export interface DemoZone {
+  readonly zone: string;
+  readonly domain: string;
+  /** Elastic IP address of the first border. */
+  readonly border: string;
+  /** Whether the zone file allows SSH, which tunnels and logs need. */
+  readonly allowsSsh: boolean;
+}
+
+export interface StoryEnd {
+  readonly code: ExitCode;
+  /** The JSON document of each command that ran, by the command's name. */
+  readonly results: Readonly<Record<string, unknown>>;
+  readonly load?: LoadReport;
+}
+
+interface Chapter {
+  readonly title: string;
+  readonly args: readonly string[];
+  /** Whether requests are sent to the service while the command runs. */
+  readonly underLoad?: boolean;
+}
+
+const BAKE_TITLE = '1/6 Bake a machine image, and test it on a second machine';
+const CREATE_TITLE = '2/6 Create a zone: network, certificate authorities, DNS, machines, Kubernetes';
+
+/** The first two chapters are one command: `zone create` bakes the image unless a verified one exists. */
+export function createZone(narrator: Narrator, file: string): Promise<CommandResult> {
+  const args = ['zone', 'create', shownPath(file), '--yes', '--reason', 'demo'];
+  narrator.say(`\n── ${BAKE_TITLE}\n$ ${commandLine(args)}`);
+  let baked = false;
+  return narrator.run(args, ({ type }, plan) => {
+    if (type === 'BakeAmi') baked = true;
+    if (type !== 'CreateZone') return;
+    if (!baked)
+      narrator.say(
+        `  The image was baked before and is reused; "${commandLine(['sandbox', 'reset'])}" deletes it.`,
+      );
+    narrator.say(`\n── ${CREATE_TITLE}`);
+    if (narrator.verbose) return;
+    for (const line of plan.match(/^ {2}(versions|costs) .*$/gm) ?? []) narrator.say(line);
+  });
+}
+
+/** @param home folder to write the second version of the service to */
+function chapters({ zone }: DemoZone, home: string): readonly Chapter[] {
+  const load = `${REQUESTS_PER_SECOND} requests a second`;
+  return [
+    {
+      title: 'Deploy a service with five instances',
+      args: ['service', 'apply', shownPath(SERVICES), '--zone', zone, '--soak', '1s', '--yes'],
+    },
+    {
+      title: `3/6 Roll the service to a new version, under ${load}`,
+      args: ['service', 'roll', zone, SERVICE, '--file', writeSecondVersion(home), '--soak', '1s', '--yes'],
+      underLoad: true,
+    },
+    { title: '4/6 Back up etcd, and verify the backup by restoring it', args: ['etcd', 'backup', zone] },
+    { title: '5/6 Join a worker node', args: ['node', 'join', zone, '--yes'] },
+    {
+      title: `6/6 Drain and remove a worker node, under ${load}`,
+      args: ['node', 'remove', zone, 'worker-0', '--yes'],
+      underLoad: true,
+    },
+  ];
+}
+
+function writeSecondVersion(home: string): string {
+  mkdirSync(home, { recursive: true });
+  const path = join(home, 'services-v2.yml');
+  writeFileSync(path, readFileSync(SERVICES, 'utf8').replaceAll('web v1', 'web v2'));
+  return path;
+}
+
+/** Runs the chapters after the zone's creation. A failed command or a failed request ends the story. */
+export async function operateZone(narrator: Narrator, zone: DemoZone, home: string): Promise<StoryEnd> {
+  const results: Record<string, unknown> = {};
+  const reports: LoadReport[] = [];
+  let code: ExitCode = EXIT.done;
+  for (const { title, args, underLoad } of chapters(zone, home)) {
+    narrator.say(`\n── ${title}\n$ ${commandLine(args)}`);
+    const name = args.slice(0, 2).join(' ');
+    const load = underLoad === true ? sendRequests(zone) : undefined;
+    const began = performance.now();
+    const result = await narrator.run(args);
+    const took = duration(performance.now() - began);
+    const report = await load?.stop();
+    code = result.code;
+    results[name] = result.document;
+    if (result.text !== '') narrator.say(indented(result.text));
+    if (report !== undefined) {
+      reports.push(report);
+      narrator.say(`  ${loadText(report)}`);
+      if (code === EXIT.done && report.failed > 0) code = EXIT.failed;
+    }
+    narrator.say(`  ${name}: ${took}`);
+    if (code !== EXIT.done) break;
+  }
+  const load = together(reports);
+  return { code, results, ...(load === undefined ? {} : { load }) };
+}
+
+export const indented = (text: string): string => text.trimEnd().replaceAll(/^/gm, '  ');
+
+function sendRequests({ border, domain }: DemoZone): Load {
+  return startLoad({
+    url: `http://${border}/`,
+    host: `${SERVICE}.${domain}`,
+    rate: REQUESTS_PER_SECOND,
+    keepAlive: true,
+  });
+}
+
+function loadText({ sent, failed, errors, answers, latency }: LoadReport): string {
+  const causes = failed > 0 ? ` (${counts(errors)})` : '';
+  return `${sent} requests, ${failed} failed${causes}; answered by ${counts(byVersion(answers))}; p50 ${latency.p50} ms, p99 ${latency.p99} ms`;
+}
+
+const counts = (all: Readonly<Record<string, number>>): string =>
+  Object.entries(all)
+    .map(([what, count]) => `${what}: ${count}`)
+    .join(', ');
+
+/** Sums answers such as `web v1 web-3` by their first two words. */
+function byVersion(answers: Readonly<Record<string, number>>): Record<string, number> {
+  const sum: Record<string, number> = {};
+  for (const [answer, count] of Object.entries(answers)) {
+    const version = answer.split(' ').slice(0, 2).join(' ');
+    sum[version] = (sum[version] ?? 0) + count;
+  }
+  return sum;
+}
+
+export interface HintOptions {
+  readonly temporalUi: string;
+  /** Whether the example service runs in the zone. */
+  readonly hasService: boolean;
+  /** The context that the user's own commands would use. */
+  readonly userContext: string | undefined;
+}
+
+/** What to try in the zone that the demo leaves running. */
+export function closingHints({ zone, domain, border, allowsSsh }: DemoZone, options: HintOptions): string {
+  const { temporalUi, hasService, userContext = 'sandbox' } = options;
+  const hints: [applies: boolean, command: string, comment: string][] = [
+    [
+      userContext !== 'sandbox',
+      'export ZONEWRIGHT_CONTEXT=sandbox',
+      `first: your context is "${userContext}"`,
+    ],
+    [hasService, `curl http://${border}/${SERVICE}`, 'call the service'],
+    [hasService && allowsSsh, commandLine(['service', 'logs', zone, SERVICE]), 'read its logs'],
+    [allowsSsh, commandLine(['zone', 'tunnel', zone, '--', 'kubectl', 'get', 'nodes']), 'use kubectl'],
+    [true, commandLine(['op', 'list', '--all']), 'list the operations'],
+    [true, commandLine(['etcd', 'backups', zone]), 'list the backups'],
+    [true, commandLine(['zone', 'destroy', zone]), 'delete the zone'],
+    [true, commandLine(['sandbox', 'down']), 'stop everything; keeps baked images'],
+  ];
+  return [
+    '',
+    `${domain} keeps running. The Temporal UI shows every workflow: ${temporalUi}`,
+    process.env['SUDO_USER'] === undefined ? 'Try:' : 'Try, in a root shell:',
+    ...commandList(hints.filter(([applies]) => applies).map(([, command, comment]) => [command, comment])),
+  ].join('\n');
+}
+
+/** @throws {Error} when the manifest of an active zone has no border with an address */
+export function demoZoneOf({ zone, domain, made, spec }: ZoneManifest): DemoZone {
+  const association = made.find(({ kind }) => kind === 'elastic-ip-association');
+  const allocation = (association?.plan as { allocationId?: string } | undefined)?.allocationId;
+  const ip = made.find(({ kind, ref }) => kind === 'elastic-ip' && ref?.id === allocation)?.ref?.['publicIp'];
+  if (typeof ip !== 'string') throw new Error(`Cannot find the border of "${domain}" in its manifest`);
+  return { zone, domain, border: ip, allowsSsh: spec.border.sshFrom.length > 0 };
+}

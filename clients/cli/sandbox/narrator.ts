@@ -1,0 +1,106 @@
+/** Decides what the demo prints: the story always, the details with `--verbose` or after a failure. */
+import { EXIT, type ExitCode } from '../../../connections/errors.ts';
+import { duration, type Output } from '../../terminal/output.ts';
+import type { FollowedOperation } from '../../terminal/presenter.ts';
+import { SummaryScreen } from '../../terminal/summary-screen.ts';
+
+/** Runs a command line and sends what it prints to `output`. */
+export type RunCommand = (output: Output, args: readonly string[]) => Promise<ExitCode>;
+
+export interface CommandResult {
+  readonly code: ExitCode;
+  /** What the command prints with `--json`. */
+  readonly document: unknown;
+  readonly text: string;
+}
+
+export interface NarratorOptions {
+  readonly verbose: boolean;
+  readonly run: RunCommand;
+}
+
+/** After this long without a line, the narrator says what is in progress. */
+export const MAX_SILENCE_MS = 20_000;
+
+export class Narrator {
+  readonly verbose: boolean;
+  readonly #output: Output;
+  readonly #run: RunCommand;
+  readonly #began = performance.now();
+  #silence: NodeJS.Timeout | undefined;
+  #status: string | undefined;
+
+  constructor(output: Output, { verbose, run }: NarratorOptions) {
+    this.#output = output;
+    this.#run = run;
+    this.verbose = verbose;
+  }
+
+  /** The time since the demo began. */
+  elapsed(): string {
+    return duration(performance.now() - this.#began);
+  }
+
+  /** Prints a line of the story. */
+  say(line: string): void {
+    this.#output.progress(line);
+    this.#watchSilence();
+  }
+
+  /** Prints a line with `--verbose`. Otherwise the latest one is printed only to end a long silence. */
+  detail(line: string): void {
+    if (this.verbose) this.#output.progress(line);
+    else this.#status = line.trim().split('\n')[0];
+  }
+
+  /** Runs a command. If it fails, the progress that was held back is printed, which ends with the error and its causes. */
+  async run(
+    args: readonly string[],
+    onOperation: (operation: FollowedOperation, plan: string) => void = () => undefined,
+  ): Promise<CommandResult> {
+    const heldBack: string[] = [];
+    let lastPlan = '';
+    let result: Omit<CommandResult, 'code'> = { document: undefined, text: '' };
+    const output: Output = {
+      ...this.#output,
+      result: (document, text) => (result = { document, text }),
+      progress: (line) => {
+        this.detail(line);
+        if (!this.verbose) heldBack.push(line);
+      },
+      presenter: {
+        plan: (text) => {
+          lastPlan = text;
+          if (this.verbose) this.say(text);
+        },
+        follow: (operation) => {
+          onOperation(operation, lastPlan);
+          if (this.verbose) return undefined;
+          this.say(`  workflow ${operation.type}, operation ${operation.id}`);
+          return new SummaryScreen({
+            say: (line) => this.say(line),
+            status: (text) => (this.#status = text),
+          });
+        },
+      },
+    };
+    this.#status = `running "${args.slice(0, 2).join(' ')}"`;
+    const code = await this.#run(output, args);
+    if (code !== EXIT.done) for (const line of heldBack) this.say(line);
+    return { code, ...result };
+  }
+
+  /** Stops watching for silence. */
+  close(): void {
+    clearTimeout(this.#silence);
+  }
+
+  #watchSilence(): void {
+    if (this.verbose) return;
+    clearTimeout(this.#silence);
+    this.#silence = setTimeout(() => {
+      if (this.#status !== undefined) this.#output.progress(`  … ${this.#status} (at ${this.elapsed()})`);
+      this.#watchSilence();
+    }, MAX_SILENCE_MS).unref();
+  }
+}

@@ -1,0 +1,245 @@
+/**
+ * `zonewright start` (`npm start`): the demo. It starts the sandbox and runs the six workflows in it. With `--once` it takes
+ * everything down afterwards. A failed request makes it exit with 1.
+ */
+import { join } from 'node:path';
+import type { Command } from 'commander';
+import { CODE_ROOT } from '../../../bin/installation.ts';
+import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
+import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import type { Progress } from '../../../toolchain/index.ts';
+import { duration, verb, type Output } from '../../terminal/output.ts';
+import type { ReadZoneSpec } from '../../zones/read-spec.ts';
+import type { Narrator, RunCommand } from './narrator.ts';
+import { runCommand } from '../run.ts';
+import { interruptible } from './commands.ts';
+
+interface StartCommandOptions {
+  readonly once?: boolean;
+  readonly zoneOnly?: boolean;
+  readonly verbose?: boolean;
+  readonly file?: string;
+}
+
+interface Demo {
+  readonly output: Output;
+  readonly narrator: Narrator;
+  readonly options: StartCommandOptions;
+  readonly file: string;
+  readonly read: ReadZoneSpec;
+  /** The context that the user has selected for their own commands. */
+  readonly userContext: string | undefined;
+}
+
+const EXAMPLE = join(CODE_ROOT, 'examples/zone.yaml');
+
+/**
+ * The sandbox imitates AWS's delays, such as the 15 s until EC2 sees a new instance profile. The demo shortens them by this
+ * factor.
+ */
+const AWS_SPEED = 5;
+
+/** @param build returns a new program, because the demo runs its commands as a user would type them */
+export function addStartCommand(program: Command, build: () => Command): void {
+  const run: RunCommand = (output, args) => runCommand(build(), args, output);
+  program
+    .command('start')
+    .option('--once', 'take everything down afterwards')
+    .option('--file <zone-file>', 'the zone to create (default: the example zone)')
+    .option('--zone-only', 'stop once the zone is created')
+    .option('--verbose', 'also print the plans and every step')
+    .description('run the demo: start the sandbox, create a zone in it and run the six workflows')
+    .action(verb((output, options: StartCommandOptions) => start(output, options, run)));
+}
+
+async function start(output: Output, options: StartCommandOptions, run: RunCommand): Promise<ExitCode> {
+  const { once = false, verbose = false, file = EXAMPLE } = options;
+  const { Narrator } = await import('./narrator.ts');
+  const narrator = new Narrator(output, { verbose, run });
+  const { currentContextName, SANDBOX } = await import('../../../connections/contexts.ts');
+  const { readZoneSpec } = await import('../../zones/read-spec.ts');
+  const userContext = currentContextName();
+  process.env['ZONEWRIGHT_CONTEXT'] = SANDBOX;
+  // First, so that a wrong file starts nothing.
+  const read = await readZoneSpec(file);
+  const demo: Demo = { output, narrator, options, file, read, userContext };
+  try {
+    await ensureUp(demo);
+    try {
+      return await tellStory(demo);
+    } finally {
+      if (once) await takeDown(narrator);
+    }
+  } finally {
+    narrator.close();
+  }
+}
+
+async function tellStory(demo: Demo): Promise<ExitCode> {
+  const { output, narrator, options, file, read } = demo;
+  const { readState, sandboxHome } = await import('../../../sandbox/state.ts');
+  const { withOldStartFields } = await import('../../terminal/deprecated-fields.ts');
+  const { createZone, demoZoneOf, indented, operateZone } = await import('./demo.ts');
+  narrator.say(`Temporal UI: ${readState()?.temporalUi ?? ''}`);
+  const existing = await activeZone(read);
+  if (existing !== undefined) {
+    const { zone, domain, state, createdAt } = existing;
+    output.result(
+      withOldStartFields({ format: 'start/1', zone: { zone, domain, state, createdAt } }),
+      `${domain} is there already, since ${createdAt}`,
+    );
+    await sayHints(demo, existing);
+    return EXIT.done;
+  }
+  const created = await createZone(narrator, file);
+  const manifest = created.code === EXIT.done ? await activeZone(read) : undefined;
+  if (manifest !== undefined && options.zoneOnly !== true) narrator.say(indented(created.text));
+  narrator.say(
+    `  ${manifest === undefined ? 'the zone was not created' : 'the zone is ready'} after ${narrator.elapsed()}`,
+  );
+  if (manifest === undefined || options.zoneOnly === true) {
+    output.result(withOldStartFields({ format: 'start/1', zone: created.document ?? null }), created.text);
+    if (manifest !== undefined) await sayHints(demo, manifest);
+    return created.code;
+  }
+  const { code, results, load } = await operateZone(narrator, demoZoneOf(manifest), sandboxHome());
+  narrator.say(`\nThe demo ${code === EXIT.done ? 'finished' : 'stopped early'} after ${narrator.elapsed()}`);
+  const requests = load === undefined ? '' : `; ${load.sent} requests, ${load.failed} failed`;
+  output.result(
+    withOldStartFields({ format: 'start/1', zone: created.document, results, load: load ?? null }),
+    `${manifest.domain}: ${code === EXIT.done ? 'every operation succeeded' : 'the last step did not succeed'}${requests}`,
+  );
+  if (code === EXIT.done) await sayHints(demo, manifest);
+  return code;
+}
+
+async function sayHints({ narrator, options, userContext }: Demo, manifest: ZoneManifest): Promise<void> {
+  if (options.once === true) return;
+  const { loadContext } = await import('../../../connections/contexts.ts');
+  const { readGround } = await import('../../services/zone-state.ts');
+  const { closingHints, demoZoneOf, SERVICE } = await import('./demo.ts');
+  const context = loadContext();
+  const { recorded } = await readGround(context, manifest.zone);
+  const temporalUi = context.temporal.ui ?? '';
+  narrator.say(
+    closingHints(demoZoneOf(manifest), { temporalUi, hasService: SERVICE in recorded, userContext }),
+  );
+}
+
+/**
+ * Starts the sandbox, or restarts those of its processes that have died. Nothing that runs is stopped.
+ *
+ * @throws {ClientError} when `--once` would take down a sandbox that was already running
+ * @throws {SandboxError} when it cannot be repaired, saying what to do
+ */
+async function ensureUp(demo: Demo): Promise<void> {
+  const { narrator, options } = demo;
+  const { status } = await import('../../../sandbox/status.ts');
+  const { checkComputer, thisComputer } = await import('../../../sandbox/preflight.ts');
+  const { state, home, processes } = await status();
+  const wasRunning = processes.some(({ alive }) => alive);
+  if (options.once === true && wasRunning) {
+    throw new ClientError(
+      EXIT.refused,
+      `Cannot start once: a sandbox is up in "${home}" and would be taken down`,
+      {
+        expectation:
+          'none; "zonewright sandbox down" ends it, or set ZONEWRIGHT_SANDBOX_HOME to another folder',
+      },
+    );
+  }
+  if (state === 'up') return;
+  // Before any download, which would be in vain on a machine that cannot run the sandbox.
+  checkComputer(await thisComputer(home), home);
+  narrator.say(
+    `── Start the sandbox: Temporal, an emulated AWS (${AWS_SPEED} times as fast), and containers as machines`,
+  );
+  try {
+    await interruptible((signal) => startSandbox(demo, signal));
+  } catch (error) {
+    // The sandbox may have come up before one of the image's tools failed.
+    if (!wasRunning && (await status()).state === 'up') await takeDown(narrator);
+    throw error;
+  }
+}
+
+/** Prepares the image's recipe while the sandbox starts. The first failure stops the other tasks. */
+async function startSandbox(demo: Demo, interrupted: AbortSignal): Promise<void> {
+  const { narrator, options } = demo;
+  const { up } = await import('../../../sandbox/up.ts');
+  const { outlook } = await import('../../../toolchain/index.ts');
+  const { installSsh } = await import('../../access/programs.ts');
+  const failed = new AbortController();
+  const signal = AbortSignal.any([interrupted, failed.signal]);
+  let isFirst = true;
+  const onToolProgress = outlook((line) => {
+    if (isFirst) narrator.say('  Obtaining missing tools. They are cached, so this happens once.');
+    isFirst = false;
+    narrator.detail(`  tools: ${line}`);
+  });
+  const tasks = [
+    up({
+      signal,
+      speed: AWS_SPEED,
+      onToolProgress,
+      onProgress: ({ step, state, elapsedMs }) => {
+        if (state === 'done') narrator.say(`  ✓ ${step} (${duration(elapsedMs)})`);
+        else narrator.detail(`  starting ${step}`);
+      },
+    }).then(() => narrator.detail("  preparing the image's recipe")),
+    prepareRecipe(demo, onToolProgress, signal),
+    // The closing hints need ssh.
+    ...(options.once === true ? [] : [installSsh({ onProgress: onToolProgress, signal })]),
+  ];
+  try {
+    await Promise.all(tasks);
+  } catch (error) {
+    failed.abort();
+    await Promise.allSettled(tasks);
+    throw error;
+  }
+}
+
+/** Obtains the recipe's tools and packs it, so that the bake finds the archive in the cache. */
+async function prepareRecipe(
+  { output, narrator, read }: Demo,
+  onToolProgress: (progress: Progress) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const { spec, recipeFolder } = read;
+  if (recipeFolder === undefined) return;
+  const { prefetchRecipeTools, toolResolver } = await import('../shared/tools.ts');
+  await prefetchRecipeTools(read, onToolProgress, signal);
+  const { EXTRAS } = await import('../../../domain/recipe.ts');
+  const { packRecipe } = await import('../../recipes/pack.ts');
+  signal.throwIfAborted();
+  const began = performance.now();
+  await packRecipe(recipeFolder, {
+    resolveTool: toolResolver({ ...output, progress: (line) => narrator.detail(line) }),
+    extras: EXTRAS.filter((extra) => spec[extra]),
+    kubernetes: spec.kubernetes.version,
+  });
+  signal.throwIfAborted();
+  narrator.say(`  ✓ image recipe packed (${duration(performance.now() - began)})`);
+}
+
+/** The manifest of the file's zone, if that zone is active. */
+async function activeZone({ spec }: ReadZoneSpec): Promise<ZoneManifest | undefined> {
+  const { loadContext } = await import('../../../connections/contexts.ts');
+  const { withAws } = await import('../../../connections/aws.ts');
+  const { readManifest } = await import('../../zones/manifests.ts');
+  const { zoneName } = await import('../../../domain/zone/spec/spec.ts');
+  const context = loadContext();
+  const manifest = await withAws(context, (aws) =>
+    readManifest(aws, context.store.bucket, zoneName(spec.zone)),
+  );
+  return manifest?.state === 'active' ? manifest : undefined;
+}
+
+async function takeDown(narrator: Narrator): Promise<void> {
+  const { down } = await import('../../../sandbox/down.ts');
+  const began = performance.now();
+  narrator.detail('taking the sandbox down');
+  await down();
+  narrator.say(`✓ sandbox down (${duration(performance.now() - began)})`);
+}

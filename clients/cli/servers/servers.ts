@@ -1,0 +1,45 @@
+/** `zonewright worker` and `zonewright zone-proxy`: the long-running server processes. */
+import { pathToFileURL } from 'node:url';
+import type { Command } from 'commander';
+import { modulePath } from '../../../bin/installation.ts';
+import { verb } from '../../terminal/output.ts';
+
+/** These are not traced as commands: a worker sets up its own tracing, and the proxy has none. */
+export const SERVER_COMMANDS: readonly string[] = ['worker', 'zone-proxy'];
+
+interface WorkerFlags {
+  readonly host?: string;
+  readonly takeOver?: boolean;
+  readonly metrics?: string;
+  readonly record?: string;
+}
+
+interface ServerModule {
+  readonly run: (args: readonly string[]) => Promise<void>;
+}
+
+export function addServerCommands(program: Command): void {
+  program
+    .command('worker')
+    .description('run a Temporal worker, which carries out operations')
+    .option('--host <roles>', 'what to run, separated by commas (default: workflows,aws,pki,keeper)')
+    .option('--take-over', 'start new operations on this version, even if a newer one is current')
+    .option('--metrics <address:port>', 'serve Prometheus metrics there (default: $ZONEWRIGHT_METRICS)')
+    .option('--record <file>', 'log each AWS call to this file, without content, secrets or account numbers')
+    .action(verb((_output, flags: WorkerFlags) => serve('workers/run-worker.ts', argumentsOf(flags))));
+  program
+    .command('zone-proxy')
+    .description("run the proxy through which the zones' Temporal workers reach Temporal")
+    .action(verb(() => serve('workers/run-zone-proxy.ts', [])));
+}
+
+function argumentsOf({ host, takeOver, metrics, record }: WorkerFlags): string[] {
+  const values = Object.entries({ host, metrics, record }).filter(([, value]) => value !== undefined);
+  return [...values.map(([name, value]) => `--${name}=${value}`), ...(takeOver ? ['--take-over'] : [])];
+}
+
+/** Runs a server in this process. It is loaded by path, as a program, because clients do not depend on `workers/`. */
+async function serve(source: string, args: readonly string[]): Promise<void> {
+  const { run } = (await import(pathToFileURL(modulePath(source)).href)) as ServerModule;
+  await run(args);
+}

@@ -1,0 +1,86 @@
+/** `zonewright service show`: how a service is reached, and how each of its instances is. */
+import { ClientError } from '../../../connections/errors.ts';
+import { withTemporal } from '../../../connections/session.ts';
+import { instancesText, type InstanceState } from '../../../domain/services/state/instances.ts';
+import type { RecordedService } from '../../../domain/services/state/record.ts';
+import { seenAt } from '../../../domain/services/spec/secrets.ts';
+import { urlsOf } from '../../../domain/services/state/urls.ts';
+import { mustKnow, readGround } from '../../services/zone-state.ts';
+import { table, type Output } from '../../terminal/output.ts';
+import { lookAtService } from '../../zones/inspect.ts';
+import { loadContext } from '../../../connections/contexts.ts';
+
+export async function printService(output: Output, name: string, service: string): Promise<void> {
+  const ground = await readGround(loadContext(), name);
+  const { recorded: all, zone, domain } = ground;
+  const recorded = mustKnow(all, service, zone);
+  const urls = urlsOf(service, recorded.definition, ground);
+  const instances = await instancesOf(output, zone, service);
+  output.result(
+    { format: 'service/1', zone, service, ...recorded, urls, instances: instances ?? null },
+    serviceText({ service, domain, recorded, urls, instances }),
+  );
+}
+
+/** The record is worth showing also where nobody can say more. */
+async function instancesOf(output: Output, zone: string, service: string) {
+  try {
+    return await withTemporal(({ client }) => lookAtService(client, zone, service));
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    output.progress(error.message);
+    return undefined;
+  }
+}
+
+interface Shown {
+  readonly service: string;
+  readonly domain: string;
+  readonly recorded: RecordedService;
+  readonly urls: readonly string[];
+  readonly instances: readonly InstanceState[] | undefined;
+}
+
+function serviceText({ service, domain, recorded, urls, instances }: Shown): string {
+  const { generations, version, operation, at, spec, definition } = recorded;
+  const known = generations.map((one) => instancesText(service, one)).join(' and ');
+  return [
+    `${service} of ${domain}: ${known}, version ${version}`,
+    `reached    ${urls.length > 0 ? urls.join('\n           ') : 'not from outside'}`,
+    `changed    ${at} by ${operation}`,
+    '',
+    instances === undefined
+      ? 'How its instances are is unknown: nobody in the zone answers'
+      : table(
+          ['instance', 'node', 'address', 'is', 'restarts'],
+          instances.map((one) => [
+            `@${one.instance}`,
+            one.node || '-',
+            one.address || '-',
+            stateText(one),
+            String(one.restarts),
+          ]),
+        ),
+    '',
+    ...(spec.secrets === undefined
+      ? []
+      : [
+          table(
+            ['secret', 'version', 'seen at'],
+            spec.secrets.map((one) => [one.name, one.version ?? '', seenAt(one)]),
+          ),
+          '',
+        ]),
+    spec.containers.length === 0
+      ? `unit ${service}@.service of the machines' image, port ${definition.port}`
+      : table(
+          ['container', 'image', 'port'],
+          spec.containers.map(({ name, image, port }) => [name, image, String(port ?? '')]),
+        ),
+  ].join('\n');
+}
+
+function stateText({ healthy, routed, because = 'not ready' }: InstanceState): string {
+  if (!healthy) return because.split('\n')[0] ?? because;
+  return routed ? 'healthy, routed' : 'healthy, not routed';
+}

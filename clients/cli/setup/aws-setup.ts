@@ -1,0 +1,148 @@
+/** `zonewright aws setup`: an empty account gets what zonewright needs, by a plan. */
+import type { Change, CloudFormationClient, StackEvent } from '@aws-sdk/client-cloudformation';
+import { stringify } from 'yaml';
+import type { AwsClients } from '../../../connections/aws.ts';
+import type { ZonewrightContext } from '../../../connections/contexts.ts';
+import { boundaryArn, workerRoleArn } from '../../../domain/aws/account-names.ts';
+import { WORKER_ROLES } from '../../../domain/aws/worker-roles.ts';
+import { zoneFileLines } from '../../../domain/resources/dns-records.ts';
+import { delegationRecord } from '../../../domain/zone/dns/delegation.ts';
+import type { ChangeSet } from '../../setup/change-set.ts';
+import type { Setup } from '../../setup/account.ts';
+import { confirm } from '../../terminal/confirm.ts';
+import { table, type Output } from '../../terminal/output.ts';
+
+export interface SetupOptions {
+  readonly trust?: readonly string[];
+  readonly template?: true;
+  readonly plan?: true;
+  readonly yes?: true;
+}
+
+export async function setUp(output: Output, options: SetupOptions): Promise<void> {
+  const { CloudFormationClient } = await import('@aws-sdk/client-cloudformation');
+  const { withAws } = await import('../../../connections/aws.ts');
+  const { loadContext } = await import('../../../connections/contexts.ts');
+  const { connectionOf } = await import('../../../connections/roles.ts');
+  const context = loadContext();
+  await withAws(context, async (aws) => {
+    const cloudFormation = new CloudFormationClient(connectionOf(context));
+    try {
+      await propose(output, { context, aws, cloudFormation }, options);
+    } finally {
+      cloudFormation.destroy();
+    }
+  });
+}
+
+interface Means {
+  readonly context: ZonewrightContext;
+  readonly aws: AwsClients;
+  readonly cloudFormation: CloudFormationClient;
+}
+
+async function propose(output: Output, means: Means, options: SetupOptions): Promise<void> {
+  const { context, aws, cloudFormation } = means;
+  const { carryOutChanges, forget } = await import('../../setup/change-set.ts');
+  const { proposeSetup, setupOf } = await import('../../setup/account.ts');
+  const setup = await setupOf(cloudFormation, aws, context);
+  const { accountId, template } = setup;
+  if (options.template) {
+    output.result({ format: 'template/1', template }, JSON.stringify(template, null, 2));
+    return;
+  }
+  const proposed = await proposeSetup(cloudFormation, setup, options.trust);
+  const result = documentOf(setup, proposed);
+  const plan = table(
+    ['change', 'type', 'name'],
+    result.changes.map(({ change, type, name }) => [change, type, name]),
+  );
+  if (proposed.id === undefined) {
+    output.result(result, `Account ${accountId} has all that zonewright needs`);
+    return;
+  }
+  if (options.plan) {
+    await forget(cloudFormation, proposed);
+    output.result(result, plan);
+    return;
+  }
+  output.progress(plan);
+  try {
+    await confirm(output, { question: `Change this in account ${accountId}?`, yes: options.yes });
+  } catch (error) {
+    await forget(cloudFormation, proposed);
+    throw error;
+  }
+  const { NameServers } = await carryOutChanges(cloudFormation, proposed, (event) =>
+    output.progress(lineOf(event)),
+  );
+  const nameServers = NameServers?.split(',') ?? [];
+  const trusted = options.trust ?? (await trustedBy(cloudFormation));
+  const steps = nextSteps(context, accountId, nameServers, trusted.filter(Boolean));
+  output.result({ ...result, nameServers }, steps);
+}
+
+/** What an earlier `--trust` left in the stack. */
+async function trustedBy(cloudFormation: CloudFormationClient): Promise<string[]> {
+  const { settledStack } = await import('../../setup/change-set.ts');
+  const { STACK, TRUSTED } = await import('../../../domain/iam/account-stack.ts');
+  const { Parameters = [] } = (await settledStack(cloudFormation, STACK)) ?? {};
+  return Parameters.find(({ ParameterKey }) => ParameterKey === TRUSTED)?.ParameterValue?.split(',') ?? [];
+}
+
+/** `Add`, `AWS::IAM::Role`, `AwsRole` are `add`, `IAM role`, `zonewright-worker-aws`. */
+const documentOf = ({ accountId, template, present }: Setup, { changes }: ChangeSet) => ({
+  format: 'setup/1' as const,
+  ...{ accountId, present },
+  changes: changes.map(({ ResourceChange: change = {} }: Change) => {
+    const {
+      LogicalResourceId: part = '',
+      ResourceType: type = '',
+      Action: action = '',
+      Replacement,
+    } = change;
+    return {
+      change: Replacement === 'True' ? 'replace' : action.toLowerCase(),
+      type: type.replace(/^AWS::/, '').replace('::', ' '),
+      name: nameOf(template.Resources[part]?.Properties) ?? change.PhysicalResourceId ?? part,
+    };
+  }),
+});
+
+/** What people know a part by. */
+const nameOf = (properties: Readonly<Record<string, unknown>> = {}): string | undefined =>
+  Object.entries(properties).find(
+    (entry): entry is [string, string] => /^(\w*Name|Bucket)$/.test(entry[0]) && typeof entry[1] === 'string',
+  )?.[1];
+
+const lineOf = ({
+  LogicalResourceId: part,
+  ResourceStatus: status,
+  ResourceStatusReason: why,
+}: StackEvent): string =>
+  [`${part}: ${status?.toLowerCase().replaceAll('_', ' ')}`, why].filter(Boolean).join(', ');
+
+/** What is left for the user to do. `aws.roles` is printed only if a principal is trusted to assume those roles. */
+function nextSteps(
+  { aws: { region }, environment }: ZonewrightContext,
+  accountId: string,
+  servers: string[],
+  trusted: readonly string[],
+): string {
+  const place = { region, accountId };
+  const roles = Object.fromEntries(WORKER_ROLES.map((host) => [host, workerRoleArn(host, place)]));
+  const settings = stringify({
+    aws: { permissionsBoundary: boundaryArn(place), ...(trusted.length > 0 && { roles }) },
+  });
+  const records = zoneFileLines(delegationRecord(environment.domain, servers));
+  return [
+    ...(records.length === 0 ? [] : ['Put these records into the parent domain:', '', ...records, '']),
+    'Put this into the context of people and workers:',
+    '',
+    settings,
+    trusted.length > 0
+      ? `Workers with these settings must run as ${trusted.join(' or ')}, or with their own instance profile.`
+      : 'On EC2, give each worker the instance profile "zonewright-worker-<host>". To use these roles elsewhere, run this command again with --trust.',
+    'Then "zonewright doctor" says what is still missing.',
+  ].join('\n');
+}

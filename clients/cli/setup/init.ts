@@ -1,0 +1,159 @@
+/** `zonewright init`: writes the files of a new project and says what to do next. */
+import { createInterface } from 'node:readline/promises';
+import { Option, type Command } from 'commander';
+import { ClientError, EXIT } from '../../../connections/errors.ts';
+import type { Project } from '../../project/create-project.ts';
+import type { ProjectOptions } from '../../project/settings.ts';
+import { verb, type Output } from '../../terminal/output.ts';
+import { commandLine, commandList, commandName, shownPath } from '../shell/invocation.ts';
+
+type InitOptions = Partial<ProjectOptions> & { readonly sandbox?: true };
+
+const QUESTIONS = {
+  region: 'AWS region (e.g. eu-central-1): ',
+  domain: 'Domain of the environment; each zone gets a subdomain (e.g. prod.example.com): ',
+} as const;
+type RequiredOption = keyof typeof QUESTIONS;
+
+const commaList = (text: string, earlier: readonly string[] = []): string[] => [
+  ...earlier,
+  ...text.split(',').map((item) => item.trim()),
+];
+
+export function addInitCommand(program: Command): void {
+  const init = program
+    .command('init')
+    .argument('[directory]', 'where to write zone.yaml and services.yml', '.')
+    .option('--region <region>', 'AWS region, e.g. eu-central-1')
+    .option('--domain <domain>', 'domain of the environment, e.g. prod.example.com')
+    .option('--name <name>', "name of the environment and its context (default: the domain's first label)")
+    .option(
+      '--availability-zones <names>',
+      "three, separated by commas (default: the region's first)",
+      commaList,
+    )
+    .option('--ssh-from <cidrs>', 'IPv4 ranges that may connect by SSH (default: none)', commaList)
+    .option('--bucket <name>', 'S3 bucket for zone state and backups (default: derived from the domain)')
+    .option('--profile <name>', 'AWS profile (default: the credential chain of the AWS SDK)')
+    .option('--temporal <host:port>', 'Temporal server (default: localhost:7233)')
+    .option('--namespace <name>', 'Temporal namespace (default: default)')
+    .option(
+      '--zone-proxy <host:port>',
+      'where zones reach the zone proxy (default: zone-proxy.<domain>:7234)',
+    );
+  const awsOptions = init.options.map((option) => option.attributeName());
+  init
+    .addOption(
+      new Option('--sandbox', 'a project for the local sandbox instead of AWS').conflicts(awsOptions),
+    )
+    .description('write a new project: a context, a zone file and a services file')
+    .action(verb(initProject));
+}
+
+async function initProject(output: Output, directory: string, options: InitOptions): Promise<void> {
+  const project = options.sandbox ? await forSandbox(directory) : await forAws(output, directory, options);
+  const steps = options.sandbox ? sandboxSteps(project) : awsSteps(project);
+  const reused = project.contextFile !== null && !project.written.includes(project.contextFile);
+  const lines = [
+    ...(reused ? [`Kept the existing context ${shownPath(project.contextFile)}`] : []),
+    ...project.written.map((path) => `Wrote ${shownPath(path)}`),
+    '',
+    ...steps,
+  ];
+  output.result({ format: 'project/1', ...project }, lines.join('\n'));
+}
+
+async function forSandbox(directory: string): Promise<Project> {
+  const { SANDBOX } = await import('../../../connections/contexts.ts');
+  const { SANDBOX_ENVIRONMENT } = await import('../../../sandbox/settings.ts');
+  const { createProjectForContext } = await import('../../project/create-project.ts');
+  const { defaultAvailabilityZones } = await import('../../project/settings.ts');
+  const { name, domain, region, kubernetesVersion, hostRange } = SANDBOX_ENVIRONMENT;
+  return createProjectForContext(directory, SANDBOX, {
+    name,
+    domain,
+    region,
+    availabilityZones: defaultAvailabilityZones(region),
+    kubernetesVersion,
+    sshFrom: [hostRange],
+  });
+}
+
+async function forAws(output: Output, directory: string, options: InitOptions): Promise<Project> {
+  const { checkDirectory, createAwsProject } = await import('../../project/create-project.ts');
+  const { checkOptions } = await import('../../project/settings.ts');
+  // Before any question, so that the answers are not typed in vain.
+  checkOptions(options);
+  checkDirectory(directory);
+  return createAwsProject(directory, { ...options, ...(await askForMissing(output, options)) });
+}
+
+/** @throws {ClientError} when an option is missing and there is no terminal to ask on */
+async function askForMissing(output: Output, options: InitOptions): Promise<Record<RequiredOption, string>> {
+  const { optionIssues } = await import('../../project/settings.ts');
+  const answers = { region: options.region ?? '', domain: options.domain ?? '' };
+  const missing = (['region', 'domain'] as const).filter((option) => options[option] === undefined);
+  if (missing.length === 0) return answers;
+  if (output.json || !process.stdin.isTTY || !process.stderr.isTTY) {
+    const flags = missing.map((option) => `--${option}`).join(' and ');
+    throw new ClientError(
+      EXIT.usage,
+      `Cannot create a project: ${flags} must be given without a terminal or with --json`,
+      {
+        expectation:
+          'e.g. "--region eu-central-1 --domain prod.example.com", or --sandbox for the local sandbox',
+      },
+    );
+  }
+  output.progress(
+    `This creates a project for AWS. For the local sandbox, run "${commandName()} init --sandbox".`,
+  );
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  // Unlike question(), the iterator keeps lines that were pasted ahead, and ends on Ctrl-C and Ctrl-D.
+  const lines = terminal[Symbol.asyncIterator]();
+  try {
+    for (const option of missing) {
+      for (;;) {
+        terminal.setPrompt(QUESTIONS[option]);
+        terminal.prompt();
+        const line = await lines.next();
+        if (line.done === true) throw new ClientError(EXIT.refused, 'Cancelled: no file was created');
+        answers[option] = line.value.trim();
+        const [issue] = optionIssues({ [option]: answers[option] });
+        if (issue === undefined) break;
+        output.progress(`  expected ${issue.expected}`);
+      }
+    }
+    return answers;
+  } finally {
+    terminal.close();
+  }
+}
+
+const zoneSteps = ({ zoneFile, servicesFile, zone }: Project): [string, string][] => [
+  [commandLine(['zone', 'plan', shownPath(zoneFile)]), 'show the resources and their cost'],
+  [commandLine(['zone', 'create', shownPath(zoneFile)]), `bake the image and create ${zone}`],
+  [commandLine(['service', 'apply', shownPath(servicesFile), '--zone', zone]), 'start the example service'],
+];
+
+const sandboxSteps = (project: Project): string[] => [
+  'Next steps, as root on Linux:',
+  ...commandList([
+    [commandLine(['sandbox', 'up']), 'start the sandbox, unless it is running'],
+    [`export ZONEWRIGHT_CONTEXT=${project.context}`, 'use it in this shell'],
+    ...zoneSteps(project),
+  ]),
+];
+
+const awsSteps = (project: Project): string[] => [
+  'Check "temporal" and "zoneProxy" in the context: zones need a Temporal server, and a zone proxy',
+  'that has a TLS certificate and can be reached from AWS. Next steps (details in docs/aws.md):',
+  ...commandList([
+    [commandLine(['context', 'use', project.context]), 'select the context'],
+    [commandLine(['aws', 'setup']), 'create the bucket, key, hosted zone and IAM roles'],
+    [commandLine(['worker']), 'keep running: executes the workflows'],
+    [commandLine(['zone-proxy']), 'keep running: connects zones to Temporal'],
+    [commandLine(['doctor', shownPath(project.zoneFile)]), 'list what is still missing'],
+    ...zoneSteps(project),
+  ]),
+];

@@ -1,0 +1,62 @@
+/** How to write a command so that the user can paste it into the shell that they started zonewright from. */
+import { existsSync, realpathSync } from 'node:fs';
+import { delimiter, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
+import { CODE_ROOT } from '../../../bin/installation.ts';
+
+/** An installed package runs compiled code from its `dist/`. */
+const PACKAGE_ROOT = import.meta.filename.endsWith('.ts') ? CODE_ROOT : dirname(CODE_ROOT);
+
+export interface Shell {
+  readonly cwd: string;
+  /** The value of `PATH`. */
+  readonly path: string;
+}
+
+const currentShell = (): Shell => ({ cwd: process.cwd(), path: process.env['PATH'] ?? '' });
+
+function isInside(folder: string, path: string): boolean {
+  const way = relative(folder, path);
+  return way.split(sep)[0] !== '..' && !isAbsolute(way);
+}
+
+/**
+ * `zonewright` after a global install, `npx zonewright` in a checkout or in a project that depends on the package, and the
+ * launcher's path anywhere else, because there `npx` would look for the name in a registry.
+ *
+ * @param root folder of this package
+ */
+export function commandName(shell: Shell = currentShell(), root: string = PACKAGE_ROOT): string {
+  const ownRoot = realpathSync(root);
+  const isOwn = (file: string): boolean => existsSync(file) && isInside(ownRoot, realpathSync(file));
+  // npm adds these folders to PATH for the duration of one command.
+  const lasting = shell.path
+    .split(delimiter)
+    .filter((folder) => !folder.endsWith(join('node_modules', '.bin')));
+  const onPath = lasting.map((folder) => resolve(shell.cwd, folder, 'zonewright')).find(existsSync);
+  if (onPath !== undefined && isOwn(onPath)) return 'zonewright';
+  for (let folder = realpathSync(shell.cwd); ; folder = dirname(folder)) {
+    if (folder === ownRoot || isOwn(join(folder, 'node_modules/.bin/zonewright'))) return 'npx zonewright';
+    if (folder === dirname(folder)) return shellWord(join(ownRoot, 'clients/cli/zonewright'));
+  }
+}
+
+/** Relative to the working directory if the file is below it, absolute otherwise. */
+export function shownPath(path: string, cwd: string = process.cwd()): string {
+  const absolute = resolve(cwd, path);
+  if (!isInside(cwd, absolute)) return absolute;
+  const way = relative(cwd, absolute) || '.';
+  return way.startsWith('-') ? `./${way}` : way;
+}
+
+/** Quoted where a shell would split or expand it. */
+export const shellWord = (word: string): string =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+
+export const commandLine = (args: readonly string[], name: string = commandName()): string =>
+  [name, ...args.map(shellWord)].join(' ');
+
+/** Indented commands with their explanations as aligned shell comments. */
+export function commandList(rows: ReadonlyArray<readonly [command: string, comment: string]>): string[] {
+  const width = Math.max(...rows.map(([command]) => command.length));
+  return rows.map(([command, comment]) => `  ${command.padEnd(width)}  # ${comment}`);
+}

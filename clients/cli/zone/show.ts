@@ -1,0 +1,72 @@
+/** `zonewright zone show`: what people ask first of a zone. */
+import { loadContext } from '../../../connections/contexts.ts';
+import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
+import { lookOver } from '../../overview/zone.ts';
+import { table, type Output } from '../../terminal/output.ts';
+import { zoneText } from '../../terminal/zone.ts';
+import { warnUnreadable } from '../../unreadable.ts';
+import { findZone } from '../../zones/find-zone.ts';
+
+export interface ShowOptions {
+  readonly parts?: boolean;
+  readonly svg?: boolean;
+}
+
+export async function printZone(output: Output, name: string, { parts, svg }: ShowOptions): Promise<void> {
+  const context = loadContext();
+  const manifest = await findZone(name, context);
+  const overview = await lookOver(context, manifest);
+  const document = { ...manifest, ...overview, format: 'zone/1' } as const;
+  if (svg === true) {
+    const { drawZone } = await import('../../pictures/zone.ts');
+    return output.result(document, drawZone(manifest, overview));
+  }
+  const rows = manifest.made.map(({ step, kind, ref }) => [step, kind, ref?.id ?? 'begun']);
+  const made = parts === true ? ['', table(['step', 'kind', 'id'], rows)] : [];
+  output.result(document, [zoneText(manifest, overview), ...made].join('\n'));
+}
+
+export async function listZones(output: Output, { all }: { all?: boolean }): Promise<void> {
+  const { loadContext } = await import('../../../connections/contexts.ts');
+  const { withAws } = await import('../../../connections/aws.ts');
+  const { listManifests } = await import('../../zones/manifests.ts');
+  const { readEnvironment } = await import('../../zones/environment.ts');
+  const context = loadContext();
+  const { bucket } = context.store;
+  const [manifests, record] = await withAws(context, (aws) =>
+    Promise.all([listManifests(aws, bucket, warnUnreadable), readEnvironment(aws, bucket)]),
+  );
+  const zones = manifests
+    .filter(({ state }) => all === true || state !== 'destroyed')
+    .map((manifest) => ({ ...summary(manifest), promoted: manifest.zone === record?.promoted }));
+  const rows = zones.map(({ zone, domain, state, promoted, imageId, parts, updatedAt }) => [
+    zone,
+    domain,
+    [state, ...leadingWords(promoted, record?.shares?.[zone])].join(', '),
+    imageId,
+    String(parts),
+    updatedAt.slice(0, 19),
+  ]);
+  const head = ['zone', 'domain', 'state', 'image', 'parts', 'changed (UTC)'];
+  output.result(
+    { format: 'zones/1', zones },
+    rows.length > 0 ? table(head, rows) : 'No zone; "zonewright zone create" makes one',
+  );
+}
+
+const leadingWords = (promoted: boolean, share: number | undefined): string[] =>
+  share === undefined ? (promoted ? ['promoted'] : []) : [`promoted for ${share} %`];
+
+const summary = (manifest: ZoneManifest) => {
+  const { zone, domain, state, imageId, made, createdAt, updatedAt, operation } = manifest;
+  return {
+    zone,
+    domain,
+    state,
+    imageId,
+    parts: made.length,
+    createdAt,
+    updatedAt,
+    operation: operation ?? null,
+  };
+};

@@ -1,0 +1,94 @@
+/** What a plan about services needs to know: read from the zone store, as the last operations left it. */
+import { withAws, type AwsClients } from '../../connections/aws.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { ClientError, EXIT } from '../../connections/errors.ts';
+import { readDocument } from '../../connections/zone-store.ts';
+import type { OperationType } from '../../domain/operations.ts';
+import { groundOf, type ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import { servicesRecordKey, servicesRecordSchema } from '../../domain/services/state/record.ts';
+import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
+import { nearestWord } from '../../domain/text/spelling.ts';
+import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
+import { listManifests, listManifestsFor } from '../zones/manifests.ts';
+import { mustHaveBordersFor } from '../zones/releases.ts';
+
+/**
+ * @param zone name or domain; the only active zone without it
+ * @param operation that is being planned: the zone's borders must be able to serve it
+ * @throws {ClientError} when there is no such zone, or it is not active
+ */
+export async function readGround(
+  context: ZonewrightContext,
+  zone: string | undefined,
+  operation?: OperationType,
+): Promise<ServicesGround> {
+  return withAws(context, async (aws) => {
+    const { bucket } = context.store;
+    const manifests = await (zone === undefined
+      ? listManifests(aws, bucket)
+      : listManifestsFor(aws, bucket, zone));
+    const manifest = pick(manifests, zone);
+    if (operation !== undefined) await mustHaveBordersFor(context, manifest, { type: operation });
+    return readGroundIn(aws, bucket, manifest);
+  });
+}
+
+/** Grounds of all active zones. @param onUnreadable see `listManifests` */
+export const readGrounds = (
+  context: ZonewrightContext,
+  onUnreadable?: OnUnreadable,
+): Promise<ServicesGround[]> =>
+  withAws(context, async (aws) => {
+    const { bucket } = context.store;
+    const manifests = (await listManifests(aws, bucket, onUnreadable)).filter(
+      ({ state }) => state === 'active',
+    );
+    const grounds = await Promise.all(
+      manifests.map((manifest) => skipUnreadable(readGroundIn(aws, bucket, manifest), onUnreadable)),
+    );
+    return grounds.filter((ground) => ground !== undefined);
+  });
+
+/** The ground of a zone whose manifest was read already. */
+export async function readGroundIn(
+  aws: Pick<AwsClients, 's3'>,
+  bucket: string,
+  manifest: ZoneManifest,
+): Promise<ServicesGround> {
+  const key = servicesRecordKey(manifest.zone);
+  return groundOf(manifest, await readDocument(aws, { bucket, key }, servicesRecordSchema, 'record'));
+}
+
+function pick(manifests: readonly ZoneManifest[], zone: string | undefined): ZoneManifest {
+  const active = manifests.filter(({ state }) => state === 'active');
+  const names = active.map((one) => one.zone);
+  const known = names.length > 0 ? `one of ${names.join(', ')}` : 'an active zone; there is none';
+  if (zone === undefined) {
+    const [only, ...others] = active;
+    if (only && others.length === 0) return only;
+    throw new ClientError(EXIT.usage, 'Cannot tell which zone is meant', {
+      expectation: `--zone with ${known}`,
+    });
+  }
+  const found = manifests.find((one) => one.zone === zone || one.domain === zone);
+  if (found?.state === 'active') return found;
+  if (found)
+    throw new ClientError(EXIT.refused, `Cannot use services of zone "${zone}": it is ${found.state}`);
+  throw new ClientError(EXIT.usage, `Cannot find zone "${zone}"`, { expectation: known });
+}
+
+/** @throws {ClientError} when there is no service of this name among `known` */
+export function mustKnow<T>(known: Readonly<Record<string, T>>, service: string, where: string): T {
+  const found = Object.hasOwn(known, service) ? known[service] : undefined;
+  if (found !== undefined) return found;
+  const names = Object.keys(known);
+  const nearest = nearestWord(service, names);
+  throw new ClientError(EXIT.usage, `Cannot find service "${service}" in ${where}`, {
+    expectation:
+      nearest !== undefined
+        ? `did you mean "${nearest}"?`
+        : names.length > 0
+          ? `one of ${names.join(', ')}`
+          : 'a service; there is none',
+  });
+}

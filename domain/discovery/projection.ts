@@ -1,0 +1,197 @@
+import type { z } from 'zod';
+import { contains, parseAddress, parseCidr } from '../network/cidr.ts';
+import { newerFormatIssue } from '../store/formats.ts';
+import { clashes, without, type Reach } from './claims.ts';
+import { DEFINITIONS, MEMBERS, parseNodeKey, SERVICE_NAME } from './keys.ts';
+import {
+  definitionSchema,
+  memberSchema,
+  presenceSchema,
+  type Definition,
+  type Entry,
+  type Member,
+  type Problem,
+  type ServiceView,
+  type ServiceViews,
+} from './values.ts';
+
+export interface Projection {
+  readonly services: ServiceViews;
+  readonly definitions: ReadonlyMap<string, Definition>;
+  readonly problems: readonly Problem[];
+  /** Definitions and members that are there and cannot be read: not as if they were gone. */
+  readonly unread: { readonly services: ReadonlySet<string>; readonly members: ReadonlySet<string> };
+  readonly members: ReadonlyMap<string, Member>;
+  /** Nodes whose agent holds its lease. */
+  readonly live: ReadonlySet<string>;
+}
+
+/**
+ * What routers shall read, from what nodes announce. A node is believed about its own pods only: an address outside of
+ * its pod range, a node or service that nobody defined and whatever cannot be read is skipped and named, and so is an
+ * instance that another node holds while its agent lives.
+ *
+ * @param current what routers read now: a name or port stays with who has it
+ */
+export function project(
+  presence: readonly Entry[],
+  members: readonly Entry[],
+  definitions: readonly Entry[],
+  current: ServiceViews,
+): Projection {
+  const problems: Problem[] = [];
+  const nodes = readAll(members, MEMBERS, memberSchema, problems);
+  const defined = readAll(definitions, DEFINITIONS, definitionSchema, problems, SERVICE_NAME);
+  const hosts = new Map<string, Map<number, Claim>>([...defined.keys()].map((name) => [name, new Map()]));
+  const live = new Set<string>();
+  for (const entry of presence) {
+    const key = parseNodeKey(entry.key);
+    if (key.kind === 'agent' && nodes.has(key.node)) live.add(key.node);
+    const reason =
+      key.kind === 'malformed' ? key.reason : place(entry, key, { nodes, hosts, current, problems });
+    if (reason !== undefined) problems.push({ key: entry.key, reason });
+  }
+  const unread = {
+    services: namesBeside(defined, definitions, DEFINITIONS),
+    members: namesBeside(nodes, members, MEMBERS),
+  };
+  const reached = share(defined, unread.services, current, problems);
+  const services = new Map<string, ServiceView>();
+  for (const [name, definition] of defined)
+    services.set(name, viewOf(definition, reached.get(name), hosts.get(name)));
+  return { services, definitions: defined, problems, unread, members: nodes, live };
+}
+
+const namesBeside = (
+  read: ReadonlyMap<string, unknown>,
+  entries: readonly Entry[],
+  prefix: string,
+): ReadonlySet<string> =>
+  new Set(entries.map(({ key }) => key.slice(prefix.length)).filter((name) => !read.has(name)));
+
+/** An instance as a node announces it. */
+interface Claim extends Entry {
+  readonly address: string;
+}
+
+type NodeKey = Exclude<ReturnType<typeof parseNodeKey>, { kind: 'malformed' }>;
+
+interface Places {
+  readonly nodes: ReadonlyMap<string, Member>;
+  readonly hosts: ReadonlyMap<string, Map<number, Claim>>;
+  readonly current: ServiceViews;
+  readonly problems: Problem[];
+}
+
+/** Puts an announced instance among the hosts of its service; returns why not. */
+function place(entry: Entry, key: NodeKey, { nodes, hosts, current, problems }: Places): string | undefined {
+  const member = nodes.get(key.node);
+  if (member === undefined) return `node "${key.node}" is no member`;
+  if (key.kind === 'agent') return undefined;
+  const claims = hosts.get(key.service);
+  if (claims === undefined) return `service "${key.service}" is not defined`;
+  const value = readValue(presenceSchema, entry.value);
+  if (typeof value === 'string') return value;
+  const reason = misplaced(value.address, member.podCidr);
+  if (reason !== undefined) return reason;
+  const other = claims.get(key.number);
+  const claim = { ...entry, address: value.address };
+  if (other === undefined) {
+    claims.set(key.number, claim);
+    return undefined;
+  }
+  // What its node announces ends with that node's lease, so who holds it lives; a pod that moved is withdrawn before.
+  const routed = current.get(key.service)?.hosts[key.number];
+  const [holder, taker] = isBefore(claim, other, routed) ? [claim, other] : [other, claim];
+  claims.set(key.number, holder);
+  problems.push({ key: taker.key, reason: `"${holder.key}" announces the same instance already` });
+  return undefined;
+}
+
+/** Who is routed to already stays, then who came first. */
+function isBefore(a: Claim, b: Claim, routed: string | undefined): boolean {
+  if (a.address !== b.address && [a.address, b.address].includes(routed ?? '')) return a.address === routed;
+  return a.created === b.created ? a.key < b.key : a.created < b.created;
+}
+
+function misplaced(address: string, podCidr: string): string | undefined {
+  const [ip = '', port] = address.split(':');
+  try {
+    if (Number(port) < 1 || Number(port) > 65_535) return `"${address}" has no port`;
+    if (contains(parseCidr(podCidr), { first: parseAddress(ip), prefix: 32 })) return undefined;
+  } catch {
+    return `"${address}" is not an address and port`;
+  }
+  return `"${address}" is outside of the node's pod range ${podCidr}`;
+}
+
+function viewOf(
+  { scheme, signIn }: Definition,
+  { publicNames, hostPort }: Reach = { publicNames: [] },
+  claims: ReadonlyMap<number, Claim> = new Map(),
+): ServiceView {
+  const hosts = Object.fromEntries([...claims].map(([number, { address }]) => [number, address]));
+  return {
+    ...{ scheme, names: publicNames.toSorted(), hosts },
+    ...(hostPort === undefined ? {} : { hostPort }),
+    ...(signIn && { signIn }),
+  };
+}
+
+/** Values by the last part of their keys, in the order of keys. */
+export function readAll<S extends z.ZodType>(
+  entries: readonly Entry[],
+  prefix: string,
+  schema: S,
+  problems: Problem[],
+  name = /^[^/]+$/,
+): Map<string, z.output<S>> {
+  const found = new Map<string, z.output<S>>();
+  for (const { key, value } of entries.toSorted((a, b) => (a.key < b.key ? -1 : 1))) {
+    const last = key.slice(prefix.length);
+    const read = readValue(schema, value);
+    if (!name.test(last)) problems.push({ key, reason: `"${last}" is not a name` });
+    else if (typeof read === 'string') problems.push({ key, reason: read });
+    else found.set(last, read);
+  }
+  return found;
+}
+
+/** The value, or in a sentence why it cannot be read. */
+function readValue<S extends z.ZodType>(schema: S, text: string): z.output<S> | string {
+  try {
+    const value: unknown = JSON.parse(text);
+    const newer = newerFormatIssue(value);
+    if (newer !== undefined) return `its value has format ${String(newer.value)}, expected ${newer.expected}`;
+    const read = schema.safeParse(value);
+    if (read.success) return read.data;
+    const [issue] = read.error.issues;
+    return `cannot read its value at "${issue?.path.join('.')}": ${issue?.message}`;
+  } catch {
+    return 'its value is not JSON';
+  }
+}
+
+/** What each service is reached by: what another has is left out and named, the rest of the service is not. */
+function share(
+  defined: ReadonlyMap<string, Definition>,
+  unread: ReadonlySet<string>,
+  current: ServiceViews,
+  problems: Problem[],
+): ReadonlyMap<string, Reach> {
+  const held = new Map<string, Reach>();
+  for (const name of [...unread, ...defined.keys()]) {
+    const { names = [], hostPort } = current.get(name) ?? {};
+    const wanted = defined.get(name) ?? { publicNames: names, hostPort };
+    const publicNames = names.filter((one) => wanted.publicNames.includes(one));
+    held.set(name, { publicNames, ...(hostPort === wanted.hostPort ? { hostPort } : {}) });
+  }
+  for (const [name, wanted] of defined) {
+    // Its own name is its own, whoever else asked for it.
+    const lost = clashes(name, wanted, held).filter(({ of }) => of !== 'service');
+    held.set(name, without(wanted, lost));
+    for (const { of, value, holder } of lost)
+      problems.push({ key: `${DEFINITIONS}${name}`, reason: `${of} ${value} is ${holder}` });
+  }
+  return held;
+}

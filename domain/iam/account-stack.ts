@@ -1,0 +1,165 @@
+/**
+ * What an account has before the first zone, as a template of CloudFormation: the zone store, the key that seals secrets, the
+ * environment's hosted zone, and a role for each worker with its policy.
+ * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/
+ */
+import { workerRole } from '../aws/account-names.ts';
+import { ec2Principal, partitionOf } from '../aws/partitions.ts';
+import { POLICY_HOSTS, WORKER_ROLES } from '../aws/worker-roles.ts';
+import { SEALING_KEY } from '../store/keys.ts';
+import { managedPolicies, type PolicyPlace } from './worker-policies.ts';
+
+/** One for each account: names of policies and roles are the account's, whatever the region. */
+export const STACK = 'zonewright';
+
+/** What outlives the stack, and may have been there before it. */
+export const LASTING = ['Store', 'SealingKey', 'Domain'] as const;
+export type Lasting = (typeof LASTING)[number];
+
+export interface AccountSpec extends PolicyPlace {
+  /** Of the environment. */
+  readonly domain: string;
+  /** There already, made by somebody else: left as it is. */
+  readonly present: readonly Lasting[];
+}
+
+export interface StackResource {
+  readonly Type: string;
+  readonly DeletionPolicy?: 'RetainExceptOnCreate';
+  readonly UpdateReplacePolicy?: 'Retain';
+  readonly Properties: Readonly<Record<string, unknown>>;
+}
+
+export interface StackTemplate {
+  readonly AWSTemplateFormatVersion: '2010-09-09';
+  readonly Description: string;
+  readonly Parameters: object;
+  readonly Conditions: object;
+  readonly Resources: Readonly<Record<string, StackResource>>;
+  readonly Outputs: Readonly<Record<string, { readonly Value: unknown }>>;
+}
+
+/** A list of ARNs, kept from one update to the next. */
+export const TRUSTED = 'Trusted';
+
+export function accountStack(spec: AccountSpec): StackTemplate {
+  const parts = { Store: store(spec), SealingKey: sealingKey(), Domain: hostedZone(spec) };
+  const lasting = LASTING.filter((one) => !spec.present.includes(one)).map((one) => parts[one]);
+  return {
+    AWSTemplateFormatVersion: '2010-09-09',
+    Description: `What zonewright needs for the environment ${spec.domain}`,
+    Parameters: {
+      [TRUSTED]: {
+        ...{ Type: 'CommaDelimitedList', Default: '' },
+        Description: 'ARNs of who may take on the roles of workers, beside EC2 instances',
+      },
+    },
+    Conditions: {
+      OthersAreTrusted: { 'Fn::Not': [{ 'Fn::Equals': [{ 'Fn::Join': ['', { Ref: TRUSTED }] }, ''] }] },
+    },
+    Resources: Object.assign({}, ...lasting, policies(spec), roles(spec)) as StackTemplate['Resources'],
+    Outputs: {
+      Bucket: { Value: spec.bucket },
+      ...(spec.present.includes('Domain')
+        ? {}
+        : { NameServers: { Value: { 'Fn::Join': [',', { 'Fn::GetAtt': ['Domain', 'NameServers'] }] } } }),
+    },
+  };
+}
+
+/** Whatever becomes of the stack; what a first attempt made that has failed goes with it. */
+const KEPT = { DeletionPolicy: 'RetainExceptOnCreate', UpdateReplacePolicy: 'Retain' } as const;
+
+const store = ({ bucket, region }: AccountSpec): Record<string, StackResource> => {
+  const arn = `arn:${partitionOf(region)}:s3:::${bucket}`;
+  return {
+    Store: {
+      ...{ Type: 'AWS::S3::Bucket', ...KEPT },
+      Properties: {
+        BucketName: bucket,
+        VersioningConfiguration: { Status: 'Enabled' },
+        PublicAccessBlockConfiguration: {
+          ...{ BlockPublicAcls: true, IgnorePublicAcls: true },
+          ...{ BlockPublicPolicy: true, RestrictPublicBuckets: true },
+        },
+        BucketEncryption: {
+          ServerSideEncryptionConfiguration: [
+            { ServerSideEncryptionByDefault: { SSEAlgorithm: 'AES256' }, BucketKeyEnabled: true },
+          ],
+        },
+      },
+    },
+    StorePolicy: {
+      ...{ Type: 'AWS::S3::BucketPolicy', ...KEPT },
+      Properties: {
+        Bucket: { Ref: 'Store' },
+        PolicyDocument: {
+          Version: '2012-10-17',
+          Statement: [
+            {
+              ...{ Effect: 'Deny', Principal: '*', Action: 's3:*', Resource: [arn, `${arn}/*`] },
+              Condition: { Bool: { 'aws:SecureTransport': 'false' } },
+            },
+          ],
+        },
+      },
+    },
+  };
+};
+
+const sealingKey = (): Record<string, StackResource> => ({
+  SealingKey: {
+    ...{ Type: 'AWS::KMS::Key', ...KEPT },
+    Properties: { Description: 'Seals secrets of zones', EnableKeyRotation: true },
+  },
+  SealingKeyAlias: {
+    ...{ Type: 'AWS::KMS::Alias', ...KEPT },
+    Properties: { AliasName: SEALING_KEY, TargetKeyId: { Ref: 'SealingKey' } },
+  },
+});
+
+const hostedZone = ({ domain }: AccountSpec): Record<string, StackResource> => ({
+  Domain: { ...{ Type: 'AWS::Route53::HostedZone', ...KEPT }, Properties: { Name: domain } },
+});
+
+/** `zone-proxy` is `ZoneProxy`: names within a template are letters and digits. */
+const logicalName = (name: string): string =>
+  name.replace(/(^|-)(\w)/g, (_, _dash, letter: string) => letter.toUpperCase());
+
+const policies = (spec: AccountSpec): Record<string, StackResource> =>
+  Object.fromEntries(
+    POLICY_HOSTS.flatMap((host) => Object.entries(managedPolicies(host, spec))).map(
+      ([name, PolicyDocument]): [string, StackResource] => [
+        `${logicalName(name)}Policy`,
+        {
+          Type: 'AWS::IAM::ManagedPolicy',
+          Properties: { ManagedPolicyName: name, Path: '/zonewright/', PolicyDocument },
+        },
+      ],
+    ),
+  );
+
+const roles = (spec: AccountSpec): Record<string, StackResource> =>
+  Object.fromEntries(
+    WORKER_ROLES.flatMap((host): [string, StackResource][] => {
+      const name = logicalName(host);
+      const trust = (Principal: object) => ({ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' });
+      const others = trust({ AWS: { Ref: TRUSTED } });
+      const Statement = [
+        trust({ Service: ec2Principal(spec.region) }),
+        { 'Fn::If': ['OthersAreTrusted', others, { Ref: 'AWS::NoValue' }] },
+      ];
+      const Properties = {
+        RoleName: workerRole(host),
+        AssumeRolePolicyDocument: { Version: '2012-10-17', Statement },
+        ManagedPolicyArns: Object.keys(managedPolicies(host, spec)).map((policy) => ({
+          Ref: `${logicalName(policy)}Policy`,
+        })),
+      };
+      const profile = { InstanceProfileName: workerRole(host), Roles: [{ Ref: `${name}Role` }] };
+      return [
+        [`${name}Role`, { Type: 'AWS::IAM::Role', Properties }],
+        [`${name}Profile`, { Type: 'AWS::IAM::InstanceProfile', Properties: profile }],
+      ];
+    }),
+  );

@@ -1,0 +1,90 @@
+/**
+ * Limits on what users write; docs/files.md lists them. They apply where input enters, and never to stored documents or to
+ * histories that are replayed.
+ */
+import type { InputIssue } from '../errors.ts';
+
+export const LIMITS = {
+  fileBytes: 4 * 2 ** 20,
+  /** Keys, values, punctuation, comments and line ends. The parser's memory grows with these, not with bytes. */
+  tokens: 500_000,
+  /** Empty ones included: each costs the parser as much as many tokens. */
+  documents: 10_000,
+  nesting: 64,
+  /** Of one list or one map. */
+  entries: 50_000,
+  textLength: 1_000_000,
+  /** Keys and values of a file once every alias is replaced by what it names. */
+  expandedValues: 2_000_000,
+  expandedCharacters: 50_000_000,
+  reasonLength: 10_000,
+  /** An actor, an environment, a zone or a bucket in the input of an operation. */
+  nameLength: 1_000,
+} as const;
+
+const count = (limit: number): string => String(limit).replaceAll(/\B(?=(\d{3})+$)/g, ',');
+
+/** What a refusal says was expected, by the limit that was passed. */
+export const WITHIN: Readonly<Record<keyof typeof LIMITS, string>> = {
+  fileBytes: `a file within the limit of ${LIMITS.fileBytes / 2 ** 20} MiB`,
+  tokens: `a file within the limit of ${count(LIMITS.tokens)} YAML tokens (keys, values, punctuation, comments and line ends)`,
+  documents: `a file within the limit of ${count(LIMITS.documents)} documents (separated by "---")`,
+  nesting: `lists and maps nested within the limit of ${LIMITS.nesting} levels`,
+  entries: `a list or map within the limit of ${count(LIMITS.entries)} entries`,
+  textLength: `text within the limit of ${count(LIMITS.textLength)} characters`,
+  expandedValues: `aliases that expand within the limit of ${count(LIMITS.expandedValues)} keys and values`,
+  expandedCharacters: `aliases that expand within the limit of ${count(LIMITS.expandedCharacters)} characters`,
+  reasonLength: `a reason within the limit of ${count(LIMITS.reasonLength)} characters`,
+  nameLength: `a name within the limit of ${count(LIMITS.nameLength)} characters`,
+};
+
+const LIMIT_OF_FIELD = new Map<string, keyof typeof LIMITS>([
+  ['reason', 'reasonLength'],
+  ...['actor', 'actorName', 'environment', 'zone', 'bucket'].map((field) => [field, 'nameLength'] as const),
+]);
+
+/** The first thing in the input of a workflow or of an update that passes a limit, or that would be dropped. */
+export function inputLimitIssue(input: unknown): InputIssue | undefined {
+  for (const [field, value] of Object.entries(input ?? {})) {
+    const issue = limitIssue(value, field, LIMIT_OF_FIELD.get(field) ?? 'textLength', 1);
+    if (issue !== undefined) return issue;
+  }
+  return undefined;
+}
+
+function limitIssue(
+  value: unknown,
+  path: string,
+  textLimit: keyof typeof LIMITS,
+  depth: number,
+): InputIssue | undefined {
+  // The value itself stays out of the issue, which a history may keep.
+  const passed = (limit: keyof typeof LIMITS, size: string): InputIssue => ({
+    path,
+    value: size,
+    source: size,
+    expected: WITHIN[limit],
+  });
+  if (typeof value === 'string')
+    return value.length > LIMITS[textLimit]
+      ? passed(textLimit, `${count(value.length)} characters`)
+      : undefined;
+  if (typeof value !== 'object' || value === null) return undefined;
+  if (depth > LIMITS.nesting) return passed('nesting', `level ${depth}`);
+  if (Object.hasOwn(value, '__proto__')) return { path, value: '__proto__', expected: RESERVED_KEY };
+  const entries = Object.entries(value);
+  if (entries.length > LIMITS.entries) return passed('entries', `${count(entries.length)} entries`);
+  for (const [key, inner] of entries) {
+    const issue = limitIssue(
+      inner,
+      Array.isArray(value) ? `${path}[${key}]` : `${path}.${key}`,
+      'textLength',
+      depth + 1,
+    );
+    if (issue !== undefined) return issue;
+  }
+  return undefined;
+}
+
+/** zod drops this key silently. */
+export const RESERVED_KEY = 'another key: "__proto__" is reserved';

@@ -1,0 +1,310 @@
+/** Reads what users write as YAML or JSON, the same way in every file, and in time that grows linearly with its size. */
+import {
+  Composer,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  Parser,
+  type CST,
+  type Document,
+  type Node,
+  type Pair,
+  type YAMLMap,
+} from 'yaml';
+import type { z } from 'zod';
+import { InvalidInput, type InputIssue } from '../errors.ts';
+import { invisibleCharacterIn } from '../text/spelling.ts';
+import { schemasAt } from './known-keys.ts';
+import { LIMITS, RESERVED_KEY, WITHIN } from './limits.ts';
+import { fieldFor, keepSourceText, scalarFor } from './written-forms.ts';
+import { lexemesWithinLimits, type Size } from './yaml-limits.ts';
+
+type Schema = z.core.$ZodType;
+
+/** Something that cannot be read, and where it begins in the text. */
+interface Problem {
+  readonly at: number;
+  readonly expected: string;
+}
+
+type Refuse = (problems: readonly Problem[]) => InvalidInput;
+
+/**
+ * What a text or the bytes of a file hold, unchecked: YAML 1.2, so that "no" is text, with the merge keys of 1.1. What the
+ * parser only warns of is refused too, because it would not be read as it was meant.
+ *
+ * @param where how to name the text in messages, e.g. its file
+ * @param schema what the result will be checked with. It decides whether `0022` is text or a number, and the other forms of
+ * `written-forms.ts`.
+ * @throws {InvalidInput} naming every line that cannot be read, or the limit that the text passes
+ */
+export function parseYaml(source: string | Uint8Array, where: string, schema?: Schema): unknown {
+  return read(source, where, schema, 1)[0] ?? null;
+}
+
+/** The same for a file of several documents. Empty documents are left out. */
+export function parseYamlDocuments(source: string | Uint8Array, where: string, schema?: Schema): unknown[] {
+  return read(source, where, schema, Infinity);
+}
+
+function read(
+  source: string | Uint8Array,
+  where: string,
+  schema: Schema | undefined,
+  most: number,
+): unknown[] {
+  if (source.length > LIMITS.fileBytes)
+    throw new InvalidInput(where, [{ path: 'file', value: where, expected: WITHIN.fileBytes }]);
+  // YAML allows a lone carriage return as a line end; the parser does not.
+  const text = (typeof source === 'string' ? source : decoded(source, where)).replaceAll(/\r(?!\n)/g, '\n');
+  const refuse: Refuse = (problems) => new InvalidInput(where, issuesOf(problems, text));
+  // The library's own check for repeated keys is quadratic, and so is its resolution of aliases.
+  const composer = new Composer({ merge: true, resolveKnownTags: false, uniqueKeys: false });
+  const all = [...composer.compose(tokensOf(text, refuse), true, text.length)];
+  const documents = all.filter((document) => !isEmpty(document));
+  const tree = new Tree(refuse, schema !== undefined);
+  for (const { contents } of documents) tree.add(contents);
+  const problems = [
+    ...all.flatMap(syntaxProblems),
+    ...documents.slice(most, most + 1).map(({ range }) => ({ at: range[0], expected: ONE_DOCUMENT })),
+    ...tree.problems,
+  ];
+  if (problems.length > 0) throw refuse([...problems, ...noBreakSpaceIn(text)]);
+  return documents.map(({ contents }) => tree.value(contents, schema === undefined ? [] : [schema]));
+}
+
+/** By its first bytes: Windows marks text that it saves as UTF-16. */
+const encodingOf = ([first, second]: Uint8Array): string =>
+  first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
+
+function decoded(bytes: Uint8Array, where: string): string {
+  const encoding = encodingOf(bytes);
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+  } catch (cause) {
+    const lines = new TextDecoder(encoding).decode(bytes).split('\n');
+    const at = lines.findIndex((line) => line.includes('\uFFFD'));
+    const issue = { path: `line ${at + 1}`, value: lines[at], expected: 'text in UTF-8' };
+    throw new InvalidInput(where, [issue], { cause });
+  }
+}
+
+/** A text with more stray tokens than this is not YAML, and the rest of it is not read. */
+const MOST_ERRORS = 100;
+
+/** Parses one lexeme at a time, so that it can stop early in a text that is not YAML. */
+function tokensOf(text: string, refuse: Refuse): CST.Token[] {
+  const parser = new Parser();
+  const tokens: CST.Token[] = [];
+  let errors = 0;
+  const lexemes = lexemesWithinLimits(text, (limit, at) => refuse([{ at, expected: WITHIN[limit] }]));
+  for (const lexeme of lexemes) {
+    const at = parser.offset;
+    for (const token of parser.next(lexeme)) {
+      tokens.push(token);
+      if (token.type === 'error' && ++errors > MOST_ERRORS) return tokens;
+    }
+    // The stack also holds the document and a scalar. `Tree` checks the limit exactly.
+    if (parser.stack.length > LIMITS.nesting + 2) throw refuse([{ at, expected: WITHIN.nesting }]);
+  }
+  return [...tokens, ...parser.end()];
+}
+
+/** Nothing but comments, as after a last `---`. */
+const isEmpty = ({ contents }: Document.Parsed): boolean =>
+  contents === null || (isScalar(contents) && contents.value === null && contents.source === '');
+
+const ONE_DOCUMENT = 'one document: YAML without a second "---"';
+
+const EXPECTED: Readonly<Record<string, string>> = {
+  TAB_AS_INDENT: 'YAML indented by spaces, not by tabs',
+  TAG_RESOLVE_FAILED:
+    'YAML without tags of other programs, such as "!include"; text that begins with "!" needs quotes',
+};
+
+const syntaxProblems = ({ errors, warnings }: Document.Parsed): Problem[] =>
+  [...errors, ...warnings].map(({ code, message, pos }) => ({
+    at: pos[0],
+    expected: EXPECTED[code] ?? `YAML (${message})`,
+  }));
+
+/** After a key or as indentation it is the likely cause of a problem that the parser reports some lines later. */
+function noBreakSpaceIn(text: string): Problem[] {
+  const at = text.search(/^ *(- )?([\w.-]+:|-)?\u00A0/m);
+  return at < 0 ? [] : [{ at, expected: 'an ordinary space' }];
+}
+
+const offsetOf = (node: unknown): number => (node as Node | null)?.range?.[0] ?? 0;
+const isMerge = ({ key }: Pair): boolean => isScalar(key) && key.type === 'PLAIN' && key.source === '<<';
+
+/** The nodes of a file. `add` resolves aliases and merges and measures the result without expanding it; `value` expands it. */
+class Tree {
+  /** What the grammar allows and none of our files can hold. */
+  readonly problems: Problem[] = [];
+  readonly #anchors = new Map<string, Node>();
+  readonly #targets = new Map<unknown, Node>();
+  /** Of nodes with an anchor, once they are complete. */
+  readonly #sizes = new Map<Node, Size>();
+  readonly #fields = new Map<unknown, ReadonlyMap<string, unknown>>();
+  readonly #refuse: Refuse;
+  readonly #hasSchema: boolean;
+  #values = 0;
+  #characters = 0;
+
+  constructor(refuse: Refuse, hasSchema: boolean) {
+    this.#refuse = refuse;
+    this.#hasSchema = hasSchema;
+  }
+
+  /** Takes the contents of one document. */
+  add(contents: unknown): void {
+    this.#anchors.clear();
+    this.#visit(contents);
+  }
+
+  value(written: unknown, schemas: readonly Schema[]): unknown {
+    const node = this.#resolved(written);
+    if (isScalar(node)) return scalarFor(schemas, node.value, node.source ?? '');
+    if (isSeq(node)) {
+      const entry = schemasAt(schemas, 0);
+      const list = node.items.map((item) => this.value(item, entry));
+      for (const [at, item] of node.items.entries()) this.#keepSource(list, at, list[at], item);
+      return list;
+    }
+    const fields = this.#fields.get(node);
+    if (fields === undefined) return null;
+    const entries = [...fields].map(([key, item]) => {
+      const field = schemasAt(schemas, key);
+      return [key, fieldFor(field, key, this.value(item, field))] as const;
+    });
+    const map = Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+    for (const [key, value] of entries) this.#keepSource(map, key, value, fields.get(key));
+    return map;
+  }
+
+  #keepSource(holder: object, key: PropertyKey, value: unknown, written: unknown): void {
+    const node = this.#resolved(written);
+    if (!isScalar(node) || node.source === undefined || typeof value === 'string') return;
+    if (value === null || JSON.stringify(value) !== node.source) keepSourceText(holder, key, node.source);
+  }
+
+  #resolved(node: unknown): unknown {
+    return isAlias(node) ? this.#targets.get(node) : node;
+  }
+
+  #report(node: unknown, expected: string): void {
+    this.problems.push({ at: offsetOf(node), expected });
+  }
+
+  /** @returns how many levels of lists and maps the node has */
+  #visit(node: unknown): number {
+    if (isAlias(node)) {
+      const target = this.#anchors.get(node.source);
+      const size = target && this.#sizes.get(target);
+      if (target === undefined)
+        this.#report(node, `an anchor "&${node.source}" further up; text that begins with "*" needs quotes`);
+      else if (size === undefined) this.#report(node, 'an alias outside of what it names');
+      else this.#targets.set(node, target);
+      this.#count(node, size?.values ?? 0, size?.characters ?? 0);
+      return size?.depth ?? 0;
+    }
+    if (!isScalar(node) && !isMap(node) && !isSeq(node)) return 0;
+    const [values, characters] = [this.#values, this.#characters];
+    if (node.anchor) this.#anchors.set(node.anchor, node);
+    this.#count(node, 1, isScalar(node) ? (node.source?.length ?? 0) : 0);
+    const depth = isScalar(node) ? 0 : 1 + (isMap(node) ? this.#visitMap(node) : this.#visitAll(node.items));
+    this.#within(node, 'nesting', depth);
+    if (!isScalar(node)) this.#within(node, 'entries', this.#fields.get(node)?.size ?? node.items.length);
+    if (node.anchor)
+      this.#sizes.set(node, {
+        values: this.#values - values,
+        characters: this.#characters - characters,
+        depth,
+      });
+    return depth;
+  }
+
+  #visitAll(nodes: readonly unknown[]): number {
+    return nodes.reduce<number>((depth, node) => Math.max(depth, this.#visit(node)), 0);
+  }
+
+  #visitMap(map: YAMLMap): number {
+    const fields = new Map<string, unknown>();
+    const own = new Set<string>();
+    let depth = 0;
+    for (const pair of map.items) {
+      const below = this.#visitAll([pair.key, pair.value]);
+      depth = Math.max(depth, isMerge(pair) ? below - (isSeq(pair.value) ? 2 : 1) : below);
+      const key = this.#keyOf(pair);
+      // Programs differ in which of two merges wins.
+      if (own.has(key))
+        this.#report(
+          pair.key,
+          isMerge(pair) ? 'one "<<"; a list merges several: "<<: [*a, *b]"' : 'each key once',
+        );
+      own.add(key);
+      if (isMerge(pair)) this.#merge(pair, fields);
+      else fields.set(key, pair.value);
+    }
+    this.#fields.set(map, fields);
+    return depth;
+  }
+
+  /** A key is always text, as it was written: `1.10` is not "1.1". */
+  #keyOf({ key }: Pair): string {
+    const node = this.#resolved(key);
+    const text = isScalar(node) && (node.source !== '' || node.value !== null) ? node.source : undefined;
+    if (text === undefined)
+      this.#report(key, 'a key that is text, in quotes where it could be something else');
+    if (text === '__proto__' && this.#hasSchema) this.#report(key, RESERVED_KEY);
+    return text ?? '';
+  }
+
+  #merge({ key, value }: Pair, fields: Map<string, unknown>): void {
+    const merged = this.#resolved(value);
+    for (const source of isSeq(merged) ? merged.items.map((item) => this.#resolved(item)) : [merged]) {
+      // An alias without an anchor has been reported already.
+      if (source !== undefined && !isMap(source))
+        this.#report(key, 'an alias of keys and values, or a list of them, after "<<"');
+      for (const [name, item] of this.#fields.get(source) ?? [])
+        if (!fields.has(name)) fields.set(name, item);
+    }
+  }
+
+  #count(node: unknown, values: number, characters: number): void {
+    this.#values += values;
+    this.#characters += characters;
+    this.#within(node, 'expandedValues', this.#values);
+    this.#within(node, 'expandedCharacters', this.#characters);
+  }
+
+  #within(node: unknown, limit: keyof typeof LIMITS, amount: number): void {
+    if (amount > LIMITS[limit]) throw this.#refuse([{ at: offsetOf(node), expected: WITHIN[limit] }]);
+  }
+}
+
+/** One for each line, because further problems in a line usually follow from the first. */
+function issuesOf(problems: readonly Problem[], text: string): InputIssue[] {
+  const issues: InputIssue[] = [];
+  let line = 0;
+  let end = -1;
+  for (const { at, expected } of problems.toSorted((a, b) => a.at - b.at)) {
+    if (at <= end || end === text.length) continue;
+    let start = 0;
+    while (at > end && end < text.length) {
+      line += 1;
+      start = end + 1;
+      end = text.indexOf('\n', start);
+      if (end < 0) end = text.length;
+    }
+    const written = text.slice(start, Math.min(end, start + 1_000));
+    const invisible = invisibleCharacterIn(written);
+    issues.push({
+      path: `line ${line}`,
+      value: written.trim(),
+      expected: invisible === undefined ? expected : `${expected}; the line has ${invisible}`,
+    });
+  }
+  return issues;
+}

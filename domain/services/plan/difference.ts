@@ -1,0 +1,52 @@
+/** How two specifications of a service differ, as a person compares them. */
+import { isSame } from '../../same.ts';
+import { printableJson } from '../../text/printable.ts';
+import type { ServiceSpec } from '../spec/service.ts';
+
+/** One value that differs; absent on the side that does not have it. */
+export interface Difference {
+  /** `containers.web.image`: entries of lists by their names. */
+  readonly path: string;
+  readonly before?: unknown;
+  readonly after?: unknown;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+export const differencesOf = (before: ServiceSpec, after: ServiceSpec): Difference[] =>
+  between('', before, after);
+
+function between(path: string, before: unknown, after: unknown): Difference[] {
+  if (isSame(before, after)) return [];
+  const [one, other] = [fieldsOf(before), fieldsOf(after)];
+  if (one === undefined || other === undefined)
+    return [{ path, ...(before === undefined ? {} : { before }), ...(after === undefined ? {} : { after }) }];
+  return [...new Set([...Object.keys(one), ...Object.keys(other)])].flatMap((name) =>
+    between(path === '' ? name : `${path}.${name}`, one[name], other[name]),
+  );
+}
+
+/** What can be compared part by part: objects, and lists whose entries have names of their own. */
+function fieldsOf(value: unknown): Fields | undefined {
+  if (typeof value !== 'object' || value === null) return undefined;
+  if (!Array.isArray(value)) return value as Fields;
+  const names = value.map((entry) => (entry as { readonly name?: unknown } | null)?.name);
+  const areNames = names.every((name) => typeof name === 'string') && new Set(names).size === names.length;
+  return areNames ? Object.fromEntries(value.map((entry, at) => [names[at], entry])) : undefined;
+}
+
+/** A line for each: `containers.web.image: "web:1" → "web:2"`; none for a service that was not there. */
+export const changesText = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
+  before === undefined
+    ? []
+    : differencesOf(before, after).map(
+        ({ path, ...values }) => `${path}: ${valueText(values.before)} → ${valueText(values.after)}`,
+      );
+
+/** What one line has room for. */
+const MOST_LETTERS = 100;
+
+function valueText(value: unknown): string {
+  const text = value === undefined ? 'nothing' : printableJson(value);
+  return text.length > MOST_LETTERS ? `${text.slice(0, MOST_LETTERS)}…` : text;
+}

@@ -1,0 +1,117 @@
+/** What 0.1.0 allowed in `services.yml`. It is still accepted; `docs/upgrading.md` lists it. */
+import { isMachineName } from '../../discovery/names.ts';
+import { InvalidInput } from '../../errors.ts';
+import { defaultSoakSeconds } from '../plan/rollout-settings.ts';
+import type { RollOptions } from '../plan/roll.ts';
+import { serviceSchema, type ServiceSpec } from './service.ts';
+import { unitPort } from '../kubernetes/unit.ts';
+import { words } from './shell-words.ts';
+
+/** The attribute that replaces each option of https://docs.docker.com/reference/cli/docker/container/run/ */
+const ATTRIBUTES: Readonly<Record<string, string>> = {
+  e: 'environment',
+  env: 'environment',
+  m: 'resources.memory',
+  memory: 'resources.memory',
+  cpus: 'resources.cpu',
+  u: 'user',
+  user: 'user',
+  v: 'volumes',
+  volume: 'volumes',
+  mount: 'volumes',
+  p: 'host_port',
+  publish: 'host_port',
+  expose: 'port',
+};
+
+/** True for a valid service with neither containers nor a port, which describes nothing that could run. */
+function isIdle(service: unknown): boolean {
+  const { data: spec } = serviceSchema.safeParse(service);
+  return spec !== undefined && spec.containers.length === 0 && unitPort(spec) === undefined;
+}
+
+const entriesOf = (services: unknown): [string, unknown][] =>
+  typeof services === 'object' && services !== null && !Array.isArray(services)
+    ? Object.entries(services)
+    : [];
+
+/** Leaves out the services that have neither containers nor a port, as 0.1.0 did. Takes unparsed services. */
+export function withoutIdleServices(services: unknown): unknown {
+  const all = entriesOf(services);
+  const kept = all.filter(([, service]) => !isIdle(service));
+  return kept.length === all.length ? services : Object.fromEntries(kept);
+}
+
+/** One note for each deprecated spelling in unparsed services. */
+export function servicesNotes(services: unknown): string[] {
+  return entriesOf(services).flatMap(([name, service]) => {
+    if (isIdle(service))
+      return [`service "${name}" has neither containers nor a port, and is ignored: remove it`];
+    const containers = serviceSchema.safeParse(service).data?.containers ?? [];
+    return [
+      ...containers.flatMap((container) => dockerOptionsNotes(name, container)),
+      ...(isMachineName(name)
+        ? [`service "${name}" does not get the name ${name}.zone.local, which machines have: rename it`]
+        : []),
+    ];
+  });
+}
+
+function dockerOptionsNotes(
+  service: string,
+  { name, docker_options: given }: ServiceSpec['containers'][number],
+): string[] {
+  const options = typeof given === 'string' ? words(given) : (given ?? []);
+  if (options.length === 0) return [];
+  const replacements = options.flatMap((option) => {
+    const [flag, key = ''] = /^--?([a-z-]+)/.exec(option) ?? [];
+    return Object.hasOwn(ATTRIBUTES, key) ? [`use "${ATTRIBUTES[key]}" for ${flag}`] : [];
+  });
+  const advice = [...new Set(replacements)].join(', ') || 'remove it';
+  return [`"docker_options" of container "${name}" in service "${service}" has no effect: ${advice}`];
+}
+
+/** Reported by a border whose DNS keeps the names of machines for them, even if a service has one of them. */
+export const MACHINE_NAMES_RESERVED = 'machine-names-reserved';
+
+/**
+ * A service may be called `worker` or `router` as long as it cannot pass for those machines, in DNS or by its certificate.
+ *
+ * @param known what the border reports that it can do; `undefined` if it has not been asked yet
+ * @throws {InvalidInput} if it could
+ */
+export function mustNotPassForMachines(
+  service: string,
+  spec: ServiceSpec,
+  known: readonly string[] | undefined,
+): void {
+  if (!isMachineName(service)) return;
+  const refuse = (expected: string): InvalidInput =>
+    new InvalidInput(`service "${service}"`, [{ path: service, value: service, expected }]);
+  if (spec.service_credentials.length > 0)
+    throw refuse(`another name, or no "service_credentials": machines are called ${service}.zone.local`);
+  if (known !== undefined && !known.includes(MACHINE_NAMES_RESERVED))
+    throw refuse(
+      `another name, or a border with a newer image: this one would resolve ${service}.zone.local to both the service and machines`,
+    );
+}
+
+/**
+ * `--plan --json` prints `options.soakSeconds` even if it was not given, as 0.1.0 did, beside the hash of the plan without
+ * it. A program that starts the workflow with both must get that plan. In every other case the options are hashed as they
+ * were given, because the CLI and the workers can be of different releases and must compute the same hash.
+ *
+ * @param specsOf the services that a plan changes
+ */
+export function planWithPrintedOptions<Plan extends { readonly hash: string }>(
+  { options, approvedPlan }: { readonly options: RollOptions; readonly approvedPlan?: string | undefined },
+  planWith: (options: RollOptions) => Plan,
+  specsOf: (plan: Plan) => readonly ServiceSpec[],
+): Plan {
+  const plan = planWith(options);
+  if (approvedPlan === undefined || approvedPlan === plan.hash) return plan;
+  const { soakSeconds, ...others } = options;
+  if (specsOf(plan).some(({ strategy }) => defaultSoakSeconds(strategy) !== soakSeconds)) return plan;
+  const printed = planWith(others);
+  return printed.hash === approvedPlan ? printed : plan;
+}

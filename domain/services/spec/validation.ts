@@ -1,0 +1,269 @@
+import { clashes, without, type Reach } from '../../discovery/claims.ts';
+import { mountOf } from './attributes.ts';
+import { CREDENTIALS_TARGET, EXTRA_NAME, sidesOf } from './credentials.ts';
+import { allSecrets, clientSecrets, type OAuth2Client } from './oauth2.ts';
+import { SECRETS_TARGET, type Secret } from './secrets.ts';
+import type { ServiceSpec } from './service.ts';
+import { workerPortIn } from '../kubernetes/shape.ts';
+import { gateAddressProblem } from './strategy.ts';
+import { unitPort } from '../kubernetes/unit.ts';
+import { valueProblems } from './values.ts';
+
+type Services = Readonly<Record<string, ServiceSpec>>;
+
+export interface Disagreement {
+  readonly path: readonly (string | number)[];
+  /** What would have been right. */
+  readonly message: string;
+}
+
+/** What cannot be right together, each field being right by itself. */
+export function disagreements(services: Services): Disagreement[] {
+  return [
+    ...Object.entries(services).flatMap(([name, spec]) =>
+      withinService(spec).map(({ path, message }) => ({ path: [name, ...path], message })),
+    ),
+    ...taken(services),
+  ];
+}
+
+const withinService = (spec: ServiceSpec): Disagreement[] => [
+  ...repeated(spec, (one) => one.name, 'name', 'a name that no other container of the service has'),
+  ...repeated(spec, (one) => one.port, 'port', 'a port that no other container has: they share an address'),
+  ...valueProblems(spec),
+  ...targets(spec),
+  ...endpoints(spec),
+  ...serving(spec),
+  ...encrypted(spec),
+  ...credentials(spec),
+  ...secretsDisagree(spec),
+  ...gateAddress(spec),
+  ...(typeof spec.num_instances === 'number' &&
+  typeof spec.min_available === 'number' &&
+  spec.min_available > spec.num_instances
+    ? [{ path: ['min_available'], message: `at most num_instances, ${spec.num_instances}` }]
+    : []),
+  ...(spec.health?.type === 'tcp' && spec.health.path !== undefined
+    ? [{ path: ['health', 'path'], message: 'nothing: a check of type tcp has no path' }]
+    : []),
+];
+
+function gateAddress({ strategy }: ServiceSpec): Disagreement[] {
+  const message = gateAddressProblem(strategy?.gate);
+  return message === undefined ? [] : [{ path: ['strategy', 'gate', 'prometheus'], message }];
+}
+
+function repeated(
+  { containers }: ServiceSpec,
+  valueOf: (one: ServiceSpec['containers'][number]) => string | number | undefined,
+  field: string,
+  message: string,
+): Disagreement[] {
+  const first = (value: unknown) => containers.findIndex((one) => valueOf(one) === value);
+  return containers.flatMap((one, at) =>
+    valueOf(one) !== undefined && first(valueOf(one)) < at
+      ? [{ path: ['containers', at, field], message }]
+      : [],
+  );
+}
+
+const targets = ({ containers }: ServiceSpec): Disagreement[] =>
+  containers.flatMap(({ volumes }, at) => {
+    const all = Object.values(volumes).map((target) => mountOf(target).mountPath);
+    const twice = Object.keys(volumes).find(
+      (_, place) => all.indexOf(all[place]!) !== all.lastIndexOf(all[place]!),
+    );
+    const message = 'another path: two sources cannot be seen at the same place';
+    return twice ? [{ path: ['containers', at, 'volumes', twice], message }] : [];
+  });
+
+/** A service is one entry in discovery: one port, one scheme, any number of names. */
+function endpoints({ public_endpoints: all }: ServiceSpec): Disagreement[] {
+  const published = all.filter(({ scheme }) => scheme !== undefined);
+  const [first] = published;
+  if (!first) return [];
+  return all.flatMap((one, at) => {
+    if (one.scheme === undefined) return [];
+    const path = ['public_endpoints', at] as const;
+    if (one.port !== first.port)
+      return [
+        { path: [...path, 'port'], message: `${first.port}, as the first one has: a service has one port` },
+      ];
+    if (one.scheme !== first.scheme)
+      return [{ path: [...path, 'scheme'], message: `"${first.scheme}", as the first one has` }];
+    if (one.enable_sso_proxy && one.scheme === 'tcp')
+      return [{ path: [...path, 'enable_sso_proxy'], message: 'nothing: nobody signs in by TCP' }];
+    // The service's own name leads there, too.
+    if ((one.enable_sso_proxy ?? false) !== (first.enable_sso_proxy ?? false))
+      return [{ path: [...path, 'enable_sso_proxy'], message: 'the same for all endpoints of a service' }];
+    return [];
+  });
+}
+
+function serving(spec: ServiceSpec): Disagreement[] {
+  const { containers, public_endpoints: all, health } = spec;
+  if (containers.length === 0) return servingUnit(spec);
+  const ports = containers.flatMap(({ port }) => (port === undefined ? [] : [port]));
+  if (ports.length === 0)
+    return [
+      { path: ['containers', 0, 'port'], message: 'the port that it listens on: instances are routed by it' },
+    ];
+  const known = ports.join(' or ');
+  const at = all.findIndex(({ scheme, port }) => scheme !== undefined && !ports.includes(port));
+  if (at >= 0)
+    return [{ path: ['public_endpoints', at, 'port'], message: `a port of its containers: ${known}` }];
+  if (health?.port !== undefined && !ports.includes(health.port))
+    return [{ path: ['health', 'port'], message: `a port of its containers: ${known}` }];
+  const served = all.find(({ scheme }) => scheme !== undefined)?.port ?? ports[0];
+  const other = containers.findIndex((one) => one.host_port !== undefined && one.port !== served);
+  const routed = `nothing: only port ${served} is routed, and can have one`;
+  return other < 0 ? [] : [{ path: ['containers', other, 'host_port'], message: routed }];
+}
+
+function servingUnit(spec: ServiceSpec): Disagreement[] {
+  const port = unitPort(spec);
+  if (port === undefined)
+    return [{ path: ['public_endpoints'], message: 'one with the port of its unit, or containers' }];
+  const isAskedElsewhere = spec.health?.port !== undefined && spec.health.port !== port;
+  return isAskedElsewhere ? [{ path: ['health', 'port'], message: `the port of its unit: ${port}` }] : [];
+}
+
+/** A router asks nobody whom it cannot know. */
+const encrypted = ({ public_endpoints: all, service_credentials: own }: ServiceSpec): Disagreement[] =>
+  own.some((one) => sidesOf(one).includes('server'))
+    ? []
+    : all.flatMap(({ scheme }, at) =>
+        scheme === 'https' ? [{ path: ['public_endpoints', at, 'scheme'], message: ENCRYPTED }] : [],
+      );
+const ENCRYPTED =
+  '"http", or "service_credentials" with a certificate of the server: by it routers know the service';
+
+const HOST_NAME = 'a host name without "zone.local", which is added, e.g. "api" or "*.web"';
+
+const credentials = ({ service_credentials: all, containers }: ServiceSpec): Disagreement[] => [
+  ...all.flatMap((credential, at) => {
+    const { name, extra_san } = credential;
+    const path = ['service_credentials', at] as const;
+    const isTaken = all.findIndex((one) => one.name === name) < at;
+    return [
+      ...(isTaken ? [{ path: [...path, 'name'], message: 'a name that no others of the service have' }] : []),
+      ...(sidesOf(credential).length > 0
+        ? []
+        : [{ path: [...path, 'enable_server'], message: 'true where enable_client is not' }]),
+      ...extra_san.flatMap((extra, place) =>
+        EXTRA_NAME.test(extra) ? [] : [{ path: [...path, 'extra_san', place], message: HOST_NAME }],
+      ),
+    ];
+  }),
+  ...containers.flatMap(({ volumes }, at) =>
+    Object.entries(volumes)
+      .filter(([, target]) => all.length > 0 && hidesCredentials(mountOf(target).mountPath))
+      .map(([source]) => ({
+        path: ['containers', at, 'volumes', source],
+        message: `another path: the service's credentials are seen in ${CREDENTIALS_TARGET}`,
+      })),
+  ),
+];
+
+const hidesCredentials = (target: string): boolean =>
+  `${target}/`.startsWith(`${CREDENTIALS_TARGET}/`) || CREDENTIALS_TARGET.startsWith(`${target}/`);
+
+const SEEN_BY_UNITS = `nothing: units find their secrets in ${SECRETS_TARGET}`;
+
+interface Wanting {
+  readonly secrets?: readonly Secret[] | undefined;
+  readonly oauth2_clients?: readonly OAuth2Client[] | undefined;
+  readonly containers: readonly { readonly volumes: Readonly<Record<string, string>> }[];
+}
+
+/** What of a service's secrets cannot be right together with the rest of it, each with its place in that. */
+function secretsDisagree(spec: Wanting) {
+  const { secrets = [], oauth2_clients: clients = [], containers } = spec;
+  const names = allSecrets(spec).map(({ name }) => name);
+  if (names.length === 0) return [];
+  const volumes = containers.flatMap((one, at) =>
+    Object.entries(one.volumes).map(([source, target]) => ({
+      path: ['containers', at, 'volumes', source],
+      target: mountOf(target).mountPath,
+    })),
+  );
+  const places = [...volumes.map(({ target }) => target), CREDENTIALS_TARGET, SECRETS_TARGET];
+  const before = (at: number) => secrets.slice(0, at);
+  return [
+    ...clients.flatMap((one, at) =>
+      clientSecrets(one).some(({ name }) => names.indexOf(name) !== names.lastIndexOf(name))
+        ? [{ path: ['oauth2_clients', at, 'name'], message: 'a name that no other client or secret has' }]
+        : [],
+    ),
+    ...volumes
+      .filter(({ target }) => meet(target, SECRETS_TARGET))
+      .map(({ path }) => ({
+        path,
+        message: `another path: the service's secrets are seen in ${SECRETS_TARGET}`,
+      })),
+    ...secrets.flatMap(({ name, path = '' }, at) => [
+      ...(before(at).some((one) => one.name === name)
+        ? [{ path: ['secrets', at], message: 'a name that no other of the service has' }]
+        : []),
+      ...(path !== '' &&
+      [...places, ...before(at).flatMap((one) => one.path ?? [])].some((one) => meet(path, one))
+        ? [{ path: ['secrets', at, 'path'], message: 'another path: something else is seen there' }]
+        : []),
+      ...(path !== '' && containers.length === 0
+        ? [{ path: ['secrets', at, 'path'], message: SEEN_BY_UNITS }]
+        : []),
+    ]),
+  ];
+}
+
+const isWithin = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`);
+const meet = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
+
+// Names and ports that services of one file ask for and another of them has.
+
+/** Who comes first has it; a service's own name is its own wherever it stands. */
+export function taken(services: Readonly<Record<string, ServiceSpec>>) {
+  const held = new Map<string, Reach>(Object.keys(services).map((name) => [name, { publicNames: [] }]));
+  // By name or port. Comparing each service with all others would take quadratic time.
+  const holders = new Map<string | number, string>();
+  return Object.entries(services).flatMap(([service, spec]) => {
+    const { public_endpoints: all } = spec;
+    const published = all.find(({ scheme }) => scheme === 'tcp');
+    const workerPort = workerPortIn(spec);
+    const wanted = { publicNames: all.map(({ name }) => name), hostPort: published?.port, workerPort };
+    const rivals = [service, ...claimsOf(wanted)].flatMap((claim) => [
+      holders.get(claim) ?? '',
+      String(claim),
+    ]);
+    const lost = clashes(service, wanted, only(held, rivals));
+    const kept = without(wanted, lost);
+    held.set(service, kept);
+    for (const claim of claimsOf(kept)) if (!holders.has(claim)) holders.set(claim, service);
+    return lost.map(({ of, value, holder }) => ({
+      path: [service, ...(of === 'service' ? [] : placeOf(spec, of, value))],
+      message: `another ${of === 'service' ? 'name ' : ''}than ${holder}`,
+    }));
+  });
+}
+
+const claimsOf = ({ publicNames, hostPort, workerPort }: Reach): (string | number)[] =>
+  [...publicNames, hostPort, workerPort].filter((claim) => claim !== undefined);
+
+function only(held: ReadonlyMap<string, Reach>, names: readonly string[]): Map<string, Reach> {
+  const found = new Map<string, Reach>();
+  for (const name of names) {
+    const reach = held.get(name);
+    if (reach !== undefined) found.set(name, reach);
+  }
+  return found;
+}
+
+function placeOf(
+  { public_endpoints: all, containers }: ServiceSpec,
+  of: 'name' | 'port' | 'host_port',
+  value: unknown,
+): readonly (string | number)[] {
+  if (of === 'host_port') return ['containers', containers.findIndex((one) => one.host_port === value), of];
+  const at = all.findIndex((one) => one[of] === value && (of === 'name' || one.scheme === 'tcp'));
+  return ['public_endpoints', at, of];
+}

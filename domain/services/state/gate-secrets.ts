@@ -1,0 +1,10 @@
+/** The secrets that metric gates authenticate with. Only borders receive them, since gates are evaluated there. */
+import type { ServiceSpec } from '../spec/service.ts';
+
+/** The id under which a border asks the signer for them. */
+export const GATE_SECRETS = 'metric-gates';
+
+/** The names of the secrets that the gates of these services use, each once. */
+export const gateSecretNames = (specs: readonly Pick<ServiceSpec, 'strategy'>[]): string[] => [
+  ...new Set(specs.flatMap(({ strategy }) => strategy?.gate?.auth?.secret ?? [])),
+];

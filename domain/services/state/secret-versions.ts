@@ -1,0 +1,131 @@
+/** Values of secrets as the zone store keeps them, and which of them a service gets. */
+import { z } from 'zod';
+import { InvalidInput, type InputIssue } from '../../errors.ts';
+import { nearestWord } from '../../text/spelling.ts';
+import { gateSecretNames } from './gate-secrets.ts';
+import { secretName, secretVersion, type Secret } from '../spec/secrets.ts';
+import type { ServiceSpec } from '../spec/service.ts';
+import type { ServicesSpec } from '../spec/spec.ts';
+
+const valueSchema = z.object({
+  version: secretVersion,
+  setAt: z.iso.datetime(),
+  setBy: z.string(),
+  /** As KMS sealed it for this very object: whoever reads the store reads nothing. */
+  sealed: z.base64(),
+});
+export type SealedValue = z.output<typeof valueSchema>;
+export type SecretVersion = Omit<SealedValue, 'sealed'>;
+
+/** `secrets/<name>.json`, for all zones of the environment. */
+export const storedSecretSchema = z.object({
+  format: z.literal(1),
+  /** The oldest first. */
+  values: z.array(valueSchema).min(1),
+});
+export type StoredSecret = z.output<typeof storedSecretSchema>;
+
+export const SECRETS_FOLDER = 'secrets/';
+export const secretKey = (name: string): string => `${SECRETS_FOLDER}${name}.json`;
+
+/** Names of the secrets that lie under these keys. */
+export const secretsAmong = (keys: readonly string[]): string[] =>
+  keys
+    .map((key) => key.slice(SECRETS_FOLDER.length, -'.json'.length))
+    .filter((name) => secretName.safeParse(name).success);
+
+/** What a secret is sealed for: elsewhere it does not open. */
+export const secretPlace = (bucket: string, name: string): string => `${bucket}/${secretKey(name)}`;
+
+/** As KMS seals by itself, bytes. */
+export const MOST_BYTES = 4_096;
+
+/** For who wants to go back. */
+const KEPT = 10;
+
+/**
+ * The latest values, and those in use however old they are: instances that run keep the value that they began with, and
+ * ask for it again after a reboot or on another node.
+ */
+export const withValue = (
+  stored: StoredSecret | undefined,
+  value: SealedValue,
+  inUse: ReadonlySet<string>,
+): StoredSecret => {
+  const values = [...(stored?.values ?? []), value];
+  return {
+    ...stored,
+    format: 1,
+    values: values.filter(({ version }, at) => at >= values.length - KEPT || inUse.has(version)),
+  };
+};
+
+/** Versions that there are, the latest last, by the names of secrets. */
+export type KnownSecrets = Readonly<Record<string, readonly string[]>>;
+
+/**
+ * The same services with the version of each of their secrets: the latest, unless one is named.
+ *
+ * @param where how to name the services in messages, e.g. their file
+ * @throws {InvalidInput} naming each secret or version that there is not
+ */
+export function withVersions(services: ServicesSpec, known: KnownSecrets, where: string): ServicesSpec {
+  const issues: InputIssue[] = [];
+  const latest = (one: Secret, path: string): Secret => {
+    const versions = versionsOf(one.name, known) ?? [];
+    const { version = versions.at(-1) } = one;
+    if (version !== undefined && versions.includes(version)) return { ...one, version };
+    issues.push(issueOf(one, path, known));
+    return one;
+  };
+  const given = Object.entries(services).map(([service, { secrets, ...spec }]) => [
+    service,
+    secrets === undefined
+      ? spec
+      : { ...spec, secrets: secrets.map((one, at) => latest(one, `${service}.secrets[${at}]`)) },
+  ]);
+  for (const [service, spec] of Object.entries(services))
+    for (const name of gateSecretNames([spec]).filter((each) => versionsOf(each, known) === undefined))
+      issues.push(issueOf({ name }, `${service}.strategy.gate.auth.secret`, known));
+  if (issues.length > 0) throw new InvalidInput(where, issues);
+  return Object.fromEntries(given) as ServicesSpec;
+}
+
+const versionsOf = (name: string, known: KnownSecrets) =>
+  Object.hasOwn(known, name) ? known[name] : undefined;
+
+function issueOf(
+  { name, version }: Pick<Secret, 'name' | 'version'>,
+  path: string,
+  known: KnownSecrets,
+): InputIssue {
+  const versions = versionsOf(name, known);
+  if (versions !== undefined) {
+    const expected = `a version that is kept: ${versions.join(', ')}; the latest without one`;
+    return { path: `${path}.version`, value: version, expected };
+  }
+  const nearest = nearestWord(name, Object.keys(known));
+  const expected =
+    nearest === undefined
+      ? `a secret that exists: "zonewright secret set ${name}" makes it`
+      : `a secret that exists; did you mean "${nearest}"?`;
+  return { path, value: name, expected };
+}
+
+/** @throws {InvalidInput} for a secret of which nobody said which value it is: an approved plan would not say what runs */
+export function mustHaveVersions(service: string, spec: ServiceSpec): void {
+  const issues = (['secrets', 'oauth2_clients'] as const).flatMap((field) =>
+    (spec[field] ?? []).flatMap(({ version }, at) =>
+      version === undefined
+        ? [
+            {
+              path: `${service}.${field}[${at}].version`,
+              value: undefined,
+              expected: 'the version that is meant',
+            },
+          ]
+        : [],
+    ),
+  );
+  if (issues.length > 0) throw new InvalidInput(`service "${service}"`, issues);
+}

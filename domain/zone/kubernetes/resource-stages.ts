@@ -1,0 +1,152 @@
+/** The order in which one entry of `resources` is applied, waited for and cleaned up: that of `kubectl apply` or `helm install`. */
+import type { KubernetesObject } from './initial-resources.ts';
+import { definedApis, isDefinition } from './apis.ts';
+import { becomesReady, runsToCompletion } from './readiness.ts';
+
+export interface Hook<T> {
+  /** More than one where the hook is a list. */
+  readonly objects: readonly T[];
+  readonly deleteBefore: boolean;
+  readonly deleteAfter: boolean;
+}
+
+/** Plain manifests have only `objects`. */
+export interface Installation<T> {
+  /** A chart's `crds/`. */
+  readonly definitions?: readonly T[];
+  readonly preInstall?: readonly Hook<T>[];
+  readonly objects: readonly T[];
+  readonly postInstall?: readonly Hook<T>[];
+}
+
+/** One activity, which may be repeated, and one wait. The numbers are positions in the list of objects. */
+export interface Stage {
+  /** `create` leaves an existing object as it is. `delete` returns when the objects are gone. */
+  readonly action: 'apply' | 'create' | 'delete';
+  readonly objects: readonly number[];
+  /** Must be ready before the next stage. */
+  readonly awaited: readonly number[];
+}
+
+/** As it is stored. 0.2.0 wrote only the first two fields. */
+export interface RenderedDocument {
+  /** Of objects that name none. */
+  readonly namespace: string;
+  /** In the order in which they are applied. */
+  readonly objects: readonly KubernetesObject[];
+  /** The file of each object. */
+  readonly origins?: readonly string[];
+  readonly stages?: readonly Stage[];
+  /** The positions of placeholders (`resource-secrets.ts`). The entry's name gives entries that differ only in secrets different digests. */
+  readonly sealed?: { readonly entry: string; readonly objects: readonly number[] };
+}
+
+export type StagedDocument = Required<Omit<RenderedDocument, 'sealed'>>;
+
+interface Found {
+  readonly object: KubernetesObject;
+  readonly origin: string;
+}
+
+/** The origin of the namespace that an entry names and no manifest creates. */
+export const IMPLIED = 'the zone file';
+
+/** So many requests fit into one attempt of an activity. */
+const STAGE_OBJECTS = 100;
+
+const isNamespace = ({ apiVersion, kind }: KubernetesObject): boolean =>
+  apiVersion === 'v1' && kind === 'Namespace';
+
+/** What an object makes possible for others: a namespace, or kinds. */
+export const providedBy = (object: KubernetesObject): string[] =>
+  isNamespace(object) ? [`namespace ${object.metadata.name}`] : definedApis(object);
+
+const neededBy = (object: KubernetesObject, namespace: string): string[] =>
+  isNamespace(object) || isDefinition(object)
+    ? []
+    : [`namespace ${object.metadata.namespace ?? namespace}`, `${object.apiVersion}/${object.kind}`];
+
+/** Keeps the order, except that a namespace or definition moves ahead of the first object that needs it, where kubectl would fail. */
+function inOrder(all: readonly Found[], namespace: string): Found[] {
+  const providers = new Map(
+    all.toReversed().flatMap((found) => providedBy(found.object).map((what) => [what, found] as const)),
+  );
+  const needed = ({ object }: Found): Found[] =>
+    neededBy(object, namespace).flatMap((what) => providers.get(what) ?? []);
+  return [...new Set(all.flatMap((found) => [...needed(found), found]))];
+}
+
+class StageList {
+  readonly found: Found[] = [];
+  readonly stages: { readonly action: Stage['action']; objects: number[]; awaited: number[] }[] = [];
+
+  /** Gives objects their positions. */
+  add(all: readonly Found[]): number[] {
+    return all.map((one) => this.found.push(one) - 1);
+  }
+
+  select(positions: readonly number[], test: (object: KubernetesObject) => boolean): number[] {
+    return positions.filter((at) => test((this.found[at] as Found).object));
+  }
+
+  run(action: Stage['action'], positions: readonly number[]): void {
+    for (const at of positions) {
+      const last = this.stages.at(-1);
+      const fits =
+        last?.action === action && last.awaited.length === 0 && last.objects.length < STAGE_OBJECTS;
+      if (fits) last.objects.push(at);
+      else this.stages.push({ action, objects: [at], awaited: [] });
+    }
+  }
+
+  wait(positions: readonly number[]): void {
+    const last = this.stages.at(-1);
+    if (last !== undefined) last.awaited = [...new Set([...last.awaited, ...positions])];
+  }
+
+  /** Each hook ends before the next starts. Those that asked for it are deleted when all have succeeded, the last one first. */
+  hooks(hooks: readonly Hook<Found>[]): void {
+    const placed = hooks.map((hook) => ({ ...hook, positions: this.add(hook.objects) }));
+    // Helm deletes no definition. A namespace may hold what earlier entries have applied.
+    const deleted = (when: 'deleteBefore' | 'deleteAfter'): number[] =>
+      this.select(
+        placed.flatMap((hook) => (hook[when] ? hook.positions : [])),
+        (object) => !isDefinition(object) && !isNamespace(object),
+      );
+    this.run('delete', deleted('deleteBefore'));
+    for (const { positions } of placed) {
+      this.run('apply', positions);
+      this.wait(this.select(positions, runsToCompletion));
+    }
+    this.run('delete', deleted('deleteAfter').toReversed());
+  }
+}
+
+/** @param existing what the cluster has by then, as `providedBy` names it */
+export function planStages(
+  { definitions = [], preInstall = [], objects, postInstall = [] }: Installation<Found>,
+  namespace: string,
+  existing: ReadonlySet<string>,
+): StagedDocument {
+  const list = new StageList();
+  const early = list.add(definitions);
+  list.run('apply', early);
+  const own = `namespace ${namespace}`;
+  const makesItself = preInstall.length === 0 && objects.some(({ object }) => providedBy(object)[0] === own);
+  if (!existing.has(own) && !makesItself && !/^(default|kube-(system|public|node-lease))$/.test(namespace)) {
+    const object = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } };
+    list.run('create', list.add([{ object, origin: IMPLIED }]));
+  }
+  list.hooks(preInstall);
+  const ordinary = list.add(inOrder(objects, namespace));
+  list.run('apply', ordinary);
+  // As without Helm's --wait: some workloads become ready only after a post-install hook.
+  list.hooks(postInstall);
+  list.wait(list.select([...early, ...ordinary], becomesReady));
+  return {
+    namespace,
+    objects: list.found.map(({ object }) => object),
+    origins: list.found.map(({ origin }) => origin),
+    stages: list.stages,
+  };
+}

@@ -1,0 +1,71 @@
+import { AGENTS } from '../../agents.ts';
+import { settingsOf } from '../../machines/agent.ts';
+import { DISKS, memberName, type MachineConfigInput } from '../../machine-config.ts';
+import { directorAddresses, directorSlots } from './addresses.ts';
+import { machinesOf, type MachinePlan, type ZoneLayout } from './layout.ts';
+import { COMPONENT_VERSIONS } from '../spec/versions.ts';
+import { hostsFact } from '../../machines/host-relay.ts';
+
+/** A director's own API server; on other machines, the local proxy to all of them. */
+export const LOCAL_API = 'https://127.0.0.1:6443';
+
+/** What a machine is told in its user data: nothing that another step has yet to make, and no secret. */
+export function machineConfig(layout: ZoneLayout, machine: MachinePlan): MachineConfigInput {
+  const { spec, facts, zone, domain, addresses } = layout;
+  const { role, slot, podCidr, host } = machine;
+  const directors = machinesOf(layout, 'director');
+  const slots = directorAddresses(addresses, directorSlots(spec));
+  const disks = DISKS.filter((disk) => machine[disk === 'data' ? 'dataVolume' : 'ephemeral']);
+  return {
+    zone,
+    environment: spec.environment.domain,
+    domain,
+    role,
+    slot,
+    region: spec.region,
+    bucket: facts.bucket,
+    storePrefix: facts.storePrefix,
+    ...(disks.length === 0 ? {} : { disks }),
+    ...(host && { host: { id: host.id, address: host.address, vpcCidrs: [addresses.vpcCidr] } }),
+    cluster: {
+      podCidr: addresses.podCidr,
+      serviceCidr: addresses.serviceCidr,
+      ...(podCidr === undefined ? {} : { nodePodCidr: podCidr }),
+      directors: slots,
+      borders: machinesOf(layout, 'border').map(({ privateIp }) => privateIp),
+      apiEndpoint: LOCAL_API,
+      etcd: {
+        initialCluster: directors
+          .map((director) => `${memberName(director.slot)}=https://${director.privateIp}:2380`)
+          .join(','),
+        token: domain,
+        ...(machine.etcdVolume && { ownVolume: true }),
+        endpoints: slots.map(etcdEndpoint),
+      },
+      discovery: {
+        initialCluster: directors
+          .map((director) => `${memberName(director.slot)}=https://${director.privateIp}:2390`)
+          .join(','),
+        token: `${domain}-discovery`,
+        endpoints: slots.map((address) => `https://${address}:2389`),
+      },
+      dnsIp: addresses.dnsServiceIp,
+      versions: { kubernetes: spec.kubernetes.version, ...COMPONENT_VERSIONS },
+    },
+    ...settingsOf(
+      role,
+      {
+        ...{ zone, temporal: facts.temporal, forwarding: spec.dns.forwarding },
+        ...{ https: spec.https, signIn: spec.signIn, monitoring: spec.monitoring, alerts: spec.alerts },
+        router: spec.router,
+        ...hostsFact(spec),
+      },
+      AGENTS,
+    ),
+  };
+}
+
+export const etcdEndpoints = (layout: ZoneLayout): string[] =>
+  machinesOf(layout, 'director').map(({ privateIp }) => etcdEndpoint(privateIp));
+
+const etcdEndpoint = (address: string): string => `https://${address}:2379`;

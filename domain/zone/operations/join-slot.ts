@@ -1,0 +1,66 @@
+/** Which slot and which pool a machine takes that joins. */
+import { InvalidInput, ZonewrightError } from '../../errors.ts';
+import type { MachineRole } from '../../pki/facts.ts';
+import { AVAILABILITY_ZONES, directorSlots, nodePodRanges, slotsOf } from '../layout/addresses.ts';
+import { machineNamed } from '../layout/machine-names.ts';
+import type { ZoneAbout } from '../state/manifest.ts';
+import type { ZoneSpec } from '../spec/spec.ts';
+
+/** Workers that a zone has addresses for, and pod ranges. */
+export const workerSlots = ({ kubernetes, network }: ZoneSpec): number =>
+  Math.min(slotsOf('worker', network.cidr), nodePodRanges(kubernetes.podCidr));
+
+/** @param machine the lowest free slot without it */
+export function slotFor({ zone, spec, machines }: ZoneAbout, role: MachineRole, machine?: string): number {
+  const slots = { director: directorSlots(spec), border: slotsOf('border'), worker: workerSlots(spec) }[role];
+  if (machine === undefined) {
+    const [free] = freeSlots(role, slots, machines);
+    if (free !== undefined) return free;
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot join a ${role} to zone "${zone}": its ${slots} slots are taken`,
+    );
+  }
+  const named = machineNamed(machine);
+  if (named?.role !== role || named.slot >= slots) {
+    const expected = `${role}-<slot> with a slot from 0 to ${slots - 1}`;
+    throw new InvalidInput('the name of the machine', [{ path: 'machine', value: machine, expected }]);
+  }
+  if (!machines.includes(machine)) return named.slot;
+  throw new ZonewrightError('Conflict', `Cannot join ${machine} to zone "${zone}": its slot is taken`);
+}
+
+/** Slots that nobody has, the lowest first. */
+function freeSlots(role: MachineRole, slots: number, machines: readonly string[]): number[] {
+  const taken = new Set(machines);
+  return Array.from({ length: slots }, (_, slot) => slot).filter((slot) => !taken.has(`${role}-${slot}`));
+}
+
+/** Names that a new worker can have, the lowest first. */
+export const freeWorkers = (spec: ZoneSpec, machines: readonly string[]): string[] =>
+  freeSlots('worker', workerSlots(spec), machines).map((slot) => `worker-${slot}`);
+
+/** In which of its zone's availability zones a machine stands, from 0. */
+export const placeOf = (machine: string): number => (machineNamed(machine)?.slot ?? 0) % AVAILABILITY_ZONES;
+
+/**
+ * Which of the free slots the successor of a worker takes. A volume of EBS never leaves its availability zone: where pods may have
+ * such, they could not follow to another.
+ */
+export function successorOf(
+  { resources }: ZoneSpec,
+  old: string,
+  free: readonly string[],
+): string | undefined {
+  const hasVolumes = resources?.some(({ role }) => role === 'ebs-csi') === true;
+  return free.find((name) => hasVolumes && placeOf(name) === placeOf(old)) ?? free[0];
+}
+
+export function poolFor({ spec: { workers } }: ZoneAbout, pool?: number): number {
+  if (pool === undefined && workers.length === 1) return 0;
+  if (pool !== undefined && workers[pool] !== undefined) return pool;
+  const pools = workers.map(({ instanceType }, at) => `${at} (${instanceType})`).join(', ');
+  throw new InvalidInput('the pool of the worker', [
+    { path: 'pool', value: pool, expected: `one of ${pools}` },
+  ]);
+}

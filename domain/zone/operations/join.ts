@@ -1,0 +1,208 @@
+import { InvalidInput, ZonewrightError } from '../../errors.ts';
+import { canonicalJson, sha256Hex } from '../../hash.ts';
+import type { Host } from '../../hosts.ts';
+import { machineKeys } from '../../machine-config.ts';
+import { contains, parseCidr } from '../../network/cidr.ts';
+import type { MachineRole } from '../../pki/facts.ts';
+import { dependenciesOf, output, type PlannedStep } from '../../plan.ts';
+import { roleStep } from '../steps/access-steps.ts';
+import { joiningConfig, withMembers } from '../steps/director-steps.ts';
+import { poolFor, slotFor } from './join-slot.ts';
+import { succeedingLabels } from './label.ts';
+import {
+  layOutMachines,
+  placeHost,
+  placeMachine,
+  type MachinePlan,
+  type ZoneLayout,
+} from '../layout/layout.ts';
+import { machineFolder, machineNamed } from '../layout/machine-names.ts';
+import { machineSteps, type UserDataOf } from '../steps/machine-steps.ts';
+import {
+  aboutZone,
+  mustBeActive,
+  type ManifestEntry,
+  type PartRef,
+  type ZoneAbout,
+  type ZoneManifest,
+} from '../state/manifest.ts';
+import { borderAddressSteps, ROUTE_TABLES, routeTableStep } from '../steps/network-steps.ts';
+import { withNode } from '../steps/node-step.ts';
+import { tagged } from '../steps/tagged-steps.ts';
+import { usedBy } from '../state/used-by.ts';
+
+/** Roles that a machine can join an existing zone in. */
+export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];
+export type JoiningRole = (typeof JOINING_ROLES)[number];
+
+export interface JoinRequest {
+  readonly role: JoiningRole;
+  /** `worker-2`; the lowest free slot without it. */
+  readonly machine?: string | undefined;
+  /** Place of the pool in the zone's list of workers; needed where there are several. */
+  readonly pool?: number | undefined;
+  /** Where it is not EC2's. */
+  readonly host?: Host | undefined;
+  /** Labels of a worker that it takes the place of: those that people gave to that one are given to it. */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+}
+
+/** One machine that joins: what is made for it, from what is there. Plain JSON. */
+export interface JoinPlan {
+  readonly zone: string;
+  readonly environment: string;
+  readonly domain: string;
+  readonly machine: MachinePlan;
+  readonly imageId: string;
+  readonly steps: readonly PlannedStep[];
+  /** The parts of the zone that the steps use, by step. */
+  readonly uses: Readonly<Record<string, PartRef>>;
+  /** What an approval is given for. */
+  readonly hash: string;
+}
+
+/** The steps of a join before anybody has looked up the parts that they use. */
+export interface JoinSteps {
+  readonly layout: ZoneLayout;
+  readonly machine: MachinePlan;
+  readonly steps: readonly PlannedStep[];
+  /** Steps of the zone whose outputs or existence the join needs. */
+  readonly needs: readonly string[];
+}
+
+/**
+ * Plans what one machine takes that joins an existing zone.
+ *
+ * @param userDataOf renders the machine's user data: `nodeUserData` of `machine/`
+ * @throws {ZonewrightError} `Conflict` when the zone is not active or has no place; `InvalidInput` for a wrong request
+ */
+export function joinSteps(about: ZoneAbout, request: JoinRequest, userDataOf: UserDataOf): JoinSteps {
+  mustBeActive(about);
+  const { spec, facts, zone } = about;
+  if (facts === undefined) {
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot join a machine to zone "${zone}": its manifest keeps no facts of its plan, since an earlier version made it`,
+    );
+  }
+  const { role, host } = request;
+  const slot = slotFor(about, role, request.machine);
+  const placed = host
+    ? placeHost(spec, slot, host)
+    : placeMachine(spec, role, slot, role === 'worker' ? poolFor(about, request.pool) : 0);
+  const machine =
+    request.labels === undefined
+      ? placed
+      : { ...placed, labels: succeedingLabels(request.labels, placed.labels) };
+  const others = about.machines.flatMap((name) => machineNamed(name) ?? []);
+  const layout = layOutMachines(spec, { ...facts, imageId: about.imageId }, [
+    ...others.filter((one) => one.role !== 'worker').map((one) => placeMachine(spec, one.role, one.slot)),
+    machine,
+  ]);
+  const prefix = machineFolder(machine.name);
+  const own = machineSteps(layout, (config) =>
+    userDataOf(role === 'director' ? joiningConfig(config) : config),
+  ).filter(({ step }) => step.startsWith(prefix));
+  const steps = { worker: withNode, director: withMembers, border: withAddress }[role](
+    layout,
+    machine,
+    asHost(layout, machine, own),
+  );
+  const made = new Set(steps.map(({ step }) => step));
+  const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();
+  return { layout, machine, steps: tagged(layout, steps), needs };
+}
+
+/**
+ * The plan, once the parts are known that its steps use.
+ *
+ * @param parts of the zone's manifest, at least those that `needs` names
+ * @throws {ZonewrightError} `Conflict` when the zone lacks one of them
+ */
+export function joinPlan(
+  { layout, machine, steps, needs }: JoinSteps,
+  parts: readonly ManifestEntry[],
+): JoinPlan {
+  const { zone, domain, spec, facts } = layout;
+  const uses = usedBy(steps, needs, parts, `Cannot join ${machine.name} to zone "${zone}"`);
+  const plan = {
+    ...{ zone, environment: spec.environment.domain, domain, machine, imageId: facts.imageId },
+    ...{ steps, uses },
+  };
+  return { ...plan, hash: sha256Hex(canonicalJson({ join: plan })) };
+}
+
+/**
+ * Plans the join of one machine to a zone. Pure: whoever shows the plan and whoever carries it out come to the same.
+ *
+ * @param first machines that join before it
+ */
+export function planJoin(
+  manifest: ZoneManifest,
+  request: JoinRequest,
+  userDataOf: UserDataOf,
+  first: readonly string[] = [],
+): JoinPlan {
+  if (request.host) mustTakeHost(manifest, request.role, request.host);
+  const about = aboutZone(manifest);
+  const machines = [...about.machines, ...first];
+  return joinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
+}
+
+const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly PlannedStep[]) => [
+  ...borderAddressSteps({ ...layout, machines: [machine] }),
+  ...steps,
+];
+
+// What a zone has for hosts that are not EC2's.
+
+/** The steps of a worker for a host: an invitation in the place of its instance, and routes by its gateway. */
+function asHost(
+  layout: ZoneLayout,
+  { name, host }: MachinePlan,
+  steps: readonly PlannedStep[],
+): readonly PlannedStep[] {
+  if (host === undefined) return steps;
+  const { via, ...invited } = host;
+  const common = { name: `${layout.domain}-${name}`, role: 'worker' };
+  const target = via.startsWith('tgw-')
+    ? { transitGatewayId: via }
+    : via.startsWith('vgw-')
+      ? { vpnGatewayId: via }
+      : { networkInterfaceId: via };
+  const routes = ROUTE_TABLES.map((table): PlannedStep => ({
+    ...{ ...common, step: `machines/${name}/route-${table}`, kind: 'route' },
+    summary: `routing ${host.address} to ${via} in route table ${table}`,
+    plan: { routeTableId: output(routeTableStep(table)), destination: `${host.address}/32`, target },
+  }));
+  const prefix = {
+    ...output(roleStep('worker')),
+    format: machineKeys(`{}:${host.id}`, layout.facts.storePrefix).prefix,
+  };
+  const changed = (step: PlannedStep): PlannedStep => {
+    if (step.kind === 'route') return { ...step, plan: { ...step.plan, target } };
+    if (step.kind !== 'instance') return step;
+    return {
+      ...{ ...common, step: String(step.step), kind: 'host' },
+      summary: `waiting for the host at ${host.address} to come with its token`,
+      plan: { ...invited, zone: layout.zone, prefix },
+      after: routes.map((route) => route.step),
+    };
+  };
+  return [...routes, ...steps.map(changed)];
+}
+
+/** @throws {ZonewrightError} `Conflict` for a zone that takes no hosts; `InvalidInput` for an address that is not free for one */
+function mustTakeHost({ zone, spec: { hosts }, made }: ZoneManifest, role: string, { address }: Host): void {
+  if (hosts === undefined || role !== 'worker')
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot join a host to zone "${zone}": expected a worker, and a zone that was created with "hosts"`,
+    );
+  const refuse = (expected: string) =>
+    new InvalidInput('the host', [{ path: 'address', value: address, expected }]);
+  if (!contains(parseCidr(hosts.cidr), parseCidr(`${address}/32`)))
+    throw refuse(`one of ${hosts.cidr}, which is "hosts.cidr" of ${zone}`);
+  const other = made.find(({ kind, ref }) => kind === 'route' && ref?.id.endsWith(`/${address}/32`));
+  if (other !== undefined) throw refuse(`another than that of ${other.step.split('/')[1]}`);
+}

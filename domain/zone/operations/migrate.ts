@@ -1,0 +1,119 @@
+/** The plan that brings a zone of an earlier release forward. Directors and workers are not replaced. */
+import { canonicalJson, sha256Hex } from '../../hash.ts';
+import { ZonewrightError } from '../../errors.ts';
+import type { PlannedStep } from '../../plan.ts';
+import { authoritySteps } from '../steps/access-steps.ts';
+import { amendmentsOf, type Amendment } from './amend.ts';
+import type { ZoneFacts } from '../layout/facts.ts';
+import { layOut } from '../layout/layout.ts';
+import type { UserDataOf } from '../steps/machine-steps.ts';
+import { mustBeActive, refsOf, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
+import { releaseInManifest } from '../state/releases.ts';
+import { securityGroupSteps } from '../steps/security-groups.ts';
+import { tagged } from '../steps/tagged-steps.ts';
+import { borderReplacements, type SlotMove } from './update-core.ts';
+
+export interface MigrateRequest {
+  /** The image of the borders, and of every machine that joins later. */
+  readonly imageId: string;
+  /** How new borders reach Temporal. */
+  readonly temporal: ZoneFacts['temporal'];
+  /** Ids of the schedules to rewrite. */
+  readonly schedules: readonly string[];
+  /** New borders are not registered in service discovery, which runs on the directors. */
+  readonly directorsDown: boolean;
+}
+
+/** Plain JSON. */
+export interface MigratePlan {
+  readonly zone: string;
+  readonly domain: string;
+  /** Certificate authorities that the zone lacks. */
+  readonly authorities: readonly PlannedStep[];
+  /** Security groups whose rules differ from those of this release. */
+  readonly rules: readonly Amendment[];
+  readonly borders: readonly SlotMove[];
+  /** Borders that were replaced while the directors were down, and stay. */
+  readonly register: readonly ManifestEntry[];
+  /** Present if cluster DNS and the roles of users are still to be installed. */
+  readonly bootstrap?: { readonly dnsIp: string } | undefined;
+  readonly hash: string;
+}
+
+/**
+ * Plans from what the manifest lists, so that a migration that was interrupted is finished by the next one.
+ *
+ * @throws {ZonewrightError} `Conflict` if the zone is not active
+ */
+export function planMigration(
+  manifest: ZoneManifest,
+  { imageId, temporal, schedules, directorsDown }: MigrateRequest,
+  userDataOf: UserDataOf,
+): MigratePlan {
+  mustBeActive(manifest);
+  const { zone, domain, spec, made } = manifest;
+  if (manifest.facts === undefined)
+    throw new ZonewrightError('Conflict', `Cannot migrate zone "${zone}": its manifest has no "facts"`);
+  const facts = { ...manifest.facts, temporal };
+  const layout = layOut(spec, facts);
+  const existing = refsOf(made);
+  const authorities = tagged(layout, authoritySteps(layout)).filter(({ step }) => !existing.has(step));
+  const rules = amendmentsOf(
+    made,
+    securityGroupSteps(layout).filter(({ kind }) => kind === 'security-group-rules'),
+  );
+  const planned = authorities.map((step) => placeholder(manifest, step));
+  const borders = borderReplacements(
+    { ...manifest, facts, imageId, made: [...made, ...planned] },
+    userDataOf,
+  );
+  const replaced = borders.flatMap(({ remove }) => remove.parts.map(({ step }) => step));
+  const register = directorsDown
+    ? []
+    : made.filter((entry) => awaitsRegistration(entry) && !replaced.includes(entry.step));
+  const bootstrap =
+    !directorsDown && lacksBootstrap(manifest) ? { dnsIp: layout.addresses.dnsServiceIp } : undefined;
+  const moves = borders.map(({ join, remove }) => [join.hash, remove.hash]);
+  const migrate = {
+    authorities,
+    rules,
+    moves,
+    register,
+    bootstrap,
+    imageId,
+    temporal,
+    schedules,
+    directorsDown,
+  };
+  return {
+    zone,
+    domain,
+    authorities,
+    rules,
+    borders,
+    register,
+    bootstrap,
+    hash: sha256Hex(canonicalJson({ migrate })),
+  };
+}
+
+/** A director of a later release installs these when it first boots. */
+const lacksBootstrap = ({ made, bootstrapped }: ZoneManifest): boolean =>
+  bootstrapped === undefined &&
+  made.some(
+    (entry) =>
+      entry.kind === 'instance' && entry.owner.role === 'director' && releaseInManifest(entry) === '0.1.0',
+  );
+
+/** The entry names the new machine, and under `former` the replaced ones that discovery may still list. */
+const awaitsRegistration = ({ kind, former }: ManifestEntry): boolean =>
+  kind === 'discovery-member' && former !== undefined;
+
+/** A join waits for the certificate authorities and uses none of their outputs. */
+const placeholder = ({ environment }: ZoneManifest, { step, kind, name }: PlannedStep): ManifestEntry => ({
+  step,
+  kind,
+  owner: { environment, operation: '', step, incarnation: 1, name },
+  plan: {},
+  ref: { id: 'to come' },
+});

@@ -1,0 +1,170 @@
+import { costsText, type Costs } from '../../costs.ts';
+import { outputsUsed, resolveOutputs, type PlannedStep } from '../../plan.ts';
+import { resources, type Kind, type PlanOf } from '../../resources/index.ts';
+import { ruleLines } from './amend.ts';
+import { kindsText } from '../kubernetes/initial-resources.ts';
+import { labelsText, succeedingLabels } from './label.ts';
+import { selfReplaceText } from '../spec/machine-fields.ts';
+import { manifestKey } from '../state/manifest.ts';
+import { namingLines, type Naming } from '../dns/delegation.ts';
+import type { MachinePlan, ZoneGate, ZonePlan } from './create.ts';
+import { COMPONENT_VERSIONS } from '../spec/versions.ts';
+
+const GROUPS = {
+  network: 'Network',
+  access: 'Access',
+  pki: 'Authorities',
+  dns: 'Names',
+  machines: 'Machines',
+};
+
+/** What a plan meets, as far as it is known. */
+export interface Surroundings {
+  readonly naming?: Naming;
+  /** Of Kubernetes. */
+  readonly version?: string;
+  /** What the account will have then of what it may have: `VPCs 3 of 5`. */
+  readonly quotas?: string;
+}
+
+/** A plan as a person reads it before approving it: addresses, machines, and what is made, counted by group. */
+export function printPlan(
+  plan: ZonePlan,
+  costs: Costs,
+  { naming, version, quotas = '' }: Surroundings = {},
+): string {
+  const { zone, domain, region, accountId, bucket, imageId, addresses, machines, steps, gates, hash } = plan;
+  const { resources: initial = [] } = plan;
+  const blocks = [
+    [
+      `Zone ${domain} in ${region}, account ${accountId}`,
+      `  manifest  s3://${bucket}/${manifestKey(zone)}, to be begun`,
+      `  image     ${imageId}`,
+      ...(version === undefined
+        ? []
+        : [
+            `  versions  ${Object.entries({ Kubernetes: version, ...COMPONENT_VERSIONS })
+              .map((one) => one.join(' '))
+              .join(', ')}`,
+          ]),
+      `  VPC       ${addresses.vpcCidr}`,
+      `  pods      ${addresses.podCidr}, services ${addresses.serviceCidr}`,
+      `  costs     ${costsText(costs)}`,
+      ...(quotas === '' ? [] : [`  quotas    with this zone ${quotas}`]),
+      ...(plan.selfReplace === undefined ? [] : [`  watch     ${selfReplaceText(plan.selfReplace)}`]),
+      '  undo      by an abort until it is up; nothing stays then but the delegation set of the account',
+    ],
+    ['Subnets', ...columns(addresses.subnets.map((each) => [each.name, each.cidr, each.availabilityZone]))],
+    ['Instances', ...columns(machines.map(machineColumns))],
+    ...added('Ports', portLines(plan)),
+    ...added('Roles', roleLines(plan)),
+    ...added('Labels and tags', labelLines(plan)),
+    ...Object.entries(GROUPS).flatMap(([group, title]) => groupBlock(group, title, steps)),
+    ...(initial.length === 0
+      ? []
+      : [['Initial resources', ...columns(initial.map((one) => [one.name, kindsText(one)]))]]),
+    ...(naming === undefined ? [] : [[`Delegation of ${domain}`, ...namingLines(naming, !isByHand(gates))]]),
+    ['Waits for', ...gates.map((gate) => `  ${gateText(gate)}`)],
+    [`${steps.length} steps, plan ${hash.slice(0, 12)}`],
+  ];
+  return `${blocks.map((lines) => lines.join('\n')).join('\n\n')}\n`;
+}
+
+const added = (title: string, lines: readonly string[]): string[][] =>
+  lines.length === 0 ? [] : [[title, ...lines.map((line) => `  + ${line}`)]];
+
+const machineColumns = ({
+  name,
+  instanceType,
+  availabilityZone,
+  privateIp,
+  podCidr,
+  ...machine
+}: MachinePlan) => [
+  name,
+  instanceType,
+  availabilityZone,
+  privateIp,
+  ...(podCidr === undefined ? [] : [`pods ${podCidr}`]),
+  ...(machine.tenancy ? [machine.tenancy] : []),
+  ...(machine.dataVolume ? [`/srv/data ${machine.dataVolume.sizeGib} GiB`] : []),
+  ...(machine.ephemeral ? ['/srv/scratch'] : []),
+];
+
+/** `Network: 31 to make`, and how many of each kind. */
+function groupBlock(group: string, title: string, steps: readonly PlannedStep[]): string[][] {
+  const own = steps.filter(({ step }) => step.startsWith(`${group}/`));
+  if (own.length === 0) return [];
+  const shared = own.filter((step) => step.shared);
+  const counts = new Map<Kind, number>();
+  for (const { kind } of own) counts.set(kind, (counts.get(kind) ?? 0) + 1);
+  return [
+    [
+      `${title}: ${own.length - shared.length} to make${shared.length > 0 ? `, ${shared.length} shared with other zones` : ''}`,
+      ...[...counts].map(([kind, count]) => `  ${String(count).padStart(3)} × ${resources[kind].noun}`),
+    ],
+  ];
+}
+
+const isByHand = (gates: readonly ZoneGate[]): boolean =>
+  gates.some((gate) => gate.gate === 'delegation' && gate.byHand);
+
+function gateText(gate: ZoneGate): string {
+  if (gate.gate === 'health') {
+    return `health: etcd, API server at ${gate.apiEndpoint}, ${gate.nodes.length} node(s), public names`;
+  }
+  const who = gate.byHand ? `to be added to the zone of ${gate.parent} by hand` : 'written by this plan';
+  return `delegation of ${gate.domain}: NS records ${who}`;
+}
+
+function columns(rows: readonly (readonly string[])[]): string[] {
+  const widths = (rows[0] ?? []).map((_, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
+  return rows.map((row) =>
+    `  ${row.map((cell, at) => cell.padEnd(widths[at] ?? cell.length)).join('  ')}`.trimEnd(),
+  );
+}
+
+// What somebody who approves a plan is answerable for beside its parts: ports, roles, labels, tags. A line each.
+
+/** Who may come in, group by group. */
+export function portLines({ steps }: ZonePlan): string[] {
+  const named = ({ plan }: PlannedStep) =>
+    resolveOutputs(
+      plan,
+      new Map(
+        outputsUsed(plan).map(({ $from }) => [
+          $from,
+          { id: `${steps.find(({ step }) => step === $from)?.role}s` },
+        ]),
+      ),
+    );
+  return steps
+    .filter(({ kind }) => kind === 'security-group-rules')
+    .flatMap((step) =>
+      ruleLines(named(step)).flatMap((line) =>
+        line.startsWith('in ') ? [`${step.role}: ${line.slice(3)}`] : [],
+      ),
+    );
+}
+
+/** What machines may do in AWS, service by service; on what is in the plan as JSON. */
+const roleLines = ({ steps }: ZonePlan): string[] =>
+  steps.flatMap(({ kind, role, plan }) => {
+    const actions =
+      kind === 'role' ? (plan as PlanOf<'role'>).statements.flatMap(({ Action }) => Action) : [];
+    const services = Map.groupBy(new Set(actions), (action) => action.split(':')[0]);
+    return [...services].map(
+      ([service, own]) => `${role}: ${service} ${own.map((action) => action.split(':')[1]).join(', ')}`,
+    );
+  });
+
+/** Those that people have given. */
+export function labelLines({ machines, steps }: ZonePlan): string[] {
+  const labelled = Map.groupBy(machines, ({ labels = {} }) => labelsText(succeedingLabels(labels)));
+  labelled.delete('');
+  const tags = steps.find(({ kind }) => kind === 'vpc')?.tags;
+  return [
+    ...[...labelled].map(([labels, own]) => `${own.map(({ name }) => name).join(', ')}: ${labels}`),
+    ...(tags === undefined ? [] : [`in AWS: ${labelsText(tags)}`]),
+  ];
+}

@@ -1,0 +1,101 @@
+/**
+ * What controllers in the cluster may do in AWS, by the role of its workers. They delete what they have made and tagged so, and
+ * nothing that the zone is made of.
+ */
+import { partitionOf } from '../../aws/partitions.ts';
+import { volumeKeys } from '../../aws/volume-keys.ts';
+
+interface Statement {
+  readonly Effect: 'Allow';
+  readonly Action: string[];
+  readonly Resource: string[];
+  readonly Condition?: Record<string, Record<string, string[]>>;
+}
+
+export const CLOUD_ROLES = ['cloud-controller', 'ebs-csi'] as const;
+export type CloudRole = (typeof CLOUD_ROLES)[number];
+
+/** `owned` on what controllers make, `shared` on what they only use. */
+export const clusterTag = (domain: string): string => `kubernetes.io/cluster/${domain}`;
+
+const ec2 = (...actions: string[]) => actions.map((action) => `ec2:${action}`);
+const elb = (...actions: string[]) => actions.map((action) => `elasticloadbalancing:${action}`);
+
+/** Actions by what they need: nothing, the tag in the request, `owned` or any value of it on what they touch. */
+const ACTIONS: Readonly<Record<CloudRole, Record<'reads' | 'makes' | 'owns' | 'uses', string[]>>> = {
+  // Network load balancers only: https://cloud-provider-aws.sigs.k8s.io/prerequisites/#iam-policies
+  'cloud-controller': {
+    reads: [
+      ...ec2('DescribeInstances', 'DescribeAvailabilityZones', 'DescribeRegions', 'DescribeInstanceTopology'),
+      ...ec2('DescribeRouteTables', 'DescribeSecurityGroups', 'DescribeSubnets', 'DescribeVpcs'),
+      // Elastic Load Balancing calls these as the caller of CreateLoadBalancer.
+      ...ec2('DescribeAccountAttributes', 'DescribeAddresses', 'DescribeInternetGateways'),
+      ...elb('DescribeLoadBalancers', 'DescribeLoadBalancerAttributes', 'DescribeListeners'),
+      ...elb('DescribeTargetGroups', 'DescribeTargetGroupAttributes', 'DescribeTargetHealth'),
+    ],
+    makes: elb('CreateLoadBalancer', 'CreateTargetGroup'),
+    owns: [
+      ...elb('CreateListener', 'ModifyListener', 'DeleteListener', 'RegisterTargets', 'DeregisterTargets'),
+      ...elb('ModifyTargetGroup', 'ModifyTargetGroupAttributes', 'DeleteTargetGroup'),
+      ...elb('ModifyLoadBalancerAttributes', 'DeleteLoadBalancer'),
+    ],
+    uses: ec2('AuthorizeSecurityGroupIngress', 'RevokeSecurityGroupIngress'),
+  },
+  // Without snapshots: https://github.com/kubernetes-sigs/aws-ebs-csi-driver/blob/master/docs/example-iam-policy.json
+  'ebs-csi': {
+    reads: ec2(
+      'DescribeInstances',
+      'DescribeAvailabilityZones',
+      'DescribeInstanceTypes',
+      'DescribeVolumes',
+      'DescribeVolumesModifications',
+    ),
+    makes: ec2('CreateVolume'),
+    owns: ec2('DeleteVolume', 'ModifyVolume'),
+    uses: ec2('AttachVolume', 'DetachVolume'),
+  },
+};
+
+/** @param domain of the zone; absent for the boundary of all zones, which keeps them from deleting what zonewright has made */
+export function cloudStatements(
+  roles: readonly CloudRole[],
+  { region, accountId }: { readonly region: string; readonly accountId: string },
+  domain?: string,
+): Statement[] {
+  if (roles.length === 0) return [];
+  const of = (need: keyof (typeof ACTIONS)[CloudRole]) => [
+    ...new Set(roles.flatMap((role) => ACTIONS[role][need])),
+  ];
+  const Resource = ['ec2', 'elasticloadbalancing'].map(
+    (service) => `arn:${partitionOf(region)}:${service}:${region}:${accountId}:*/*`,
+  );
+  const allow = (Action: string[], Condition?: Statement['Condition']): Statement => ({
+    Effect: 'Allow',
+    Action,
+    Resource,
+    ...(Condition && { Condition }),
+  });
+  const bears = (key: string, ...values: string[]) =>
+    domain === undefined ? undefined : { StringEquals: { [`aws:${key}/${clusterTag(domain)}`]: values } };
+  return [
+    { Effect: 'Allow', Action: of('reads'), Resource: ['*'] },
+    allow(of('makes'), bears('RequestTag', 'owned')),
+    allow(
+      of('owns'),
+      bears('ResourceTag', 'owned') ?? { Null: { 'aws:ResourceTag/zonewright:operation': ['true'] } },
+    ),
+    allow(of('uses'), bears('ResourceTag', 'owned', 'shared')),
+    // Never of what is there: whatever they could tag would be theirs.
+    allow(ec2('CreateTags'), { Null: { 'ec2:CreateAction': ['false'] } }),
+    allow(elb('AddTags'), { Null: { 'elasticloadbalancing:CreateAction': ['false'] } }),
+    ...(roles.includes('cloud-controller') ? [serviceLinkedRole(region, accountId)] : []),
+    ...(roles.includes('ebs-csi') ? [volumeKeys({ region })] : []),
+  ];
+}
+
+/** The first load balancer of an account creates this role. */
+const serviceLinkedRole = (region: string, accountId: string): Statement => ({
+  Effect: 'Allow',
+  Action: ['iam:CreateServiceLinkedRole'],
+  Resource: [`arn:${partitionOf(region)}:iam::${accountId}:role/aws-service-role/elasticloadbalancing.*`],
+});

@@ -1,0 +1,134 @@
+import { z } from 'zod';
+import { contains, formatCidr, parseCidr, type Cidr } from '../../network/cidr.ts';
+import { isSupportedKubernetes, SUPPORTED_KUBERNETES } from './versions.ts';
+
+/** Fields of a zone's specification whose rules are worth a name. Each says in its own words what it expects. */
+export const text = (pattern: RegExp, expected: string) =>
+  z.string({ error: expected }).regex(pattern, expected);
+
+export const wholeNumber = (from: number, to: number) => {
+  const error = `a whole number from ${from} to ${to}`;
+  return z.number({ error }).int({ error }).min(from, { error }).max(to, { error });
+};
+
+/** What the schema knows and does not do yet: leaving it out or switching it off is fine. */
+export const notYet = (what: string) =>
+  z
+    .unknown()
+    .refine((value) => value === undefined || value === false, {
+      error: `nothing or false: ${what} not supported yet`,
+    })
+    .optional()
+    .meta({ description: `Not supported yet: ${what.replace(/ (is|are)$/, '')}.` });
+
+/** Two vote no better than one: without either of them nothing is decided. */
+const DIRECTORS = [1, 3, 5];
+export const directorCount = z
+  .number({ error: '1, 3 or 5' })
+  .refine((count) => DIRECTORS.includes(count), { error: '1, 3 or 5' })
+  .default(1)
+  .meta({
+    enum: DIRECTORS,
+    description:
+      'Spread over the availability zones; the zone outlives the loss of one of three, or two of five.',
+  });
+
+export const monitoring = z.boolean().optional().meta({
+  description: 'Prometheus with Alertmanager on the border, and an exporter on every machine; default: none.',
+});
+
+export const router = z
+  .enum(['border', 'every-node'], { error: '"border" or "every-node"' })
+  .optional()
+  .meta({
+    description:
+      'Where routers run: on borders, or on every worker as well, for what runs in the zone; default: border.',
+  });
+
+// RFC 1123; at most 48 characters, since IAM gives role names 64 and ours are `zoneNN.<domain>-<role>`.
+export const domainName = z
+  .string({ error: 'a domain, e.g. "prod.example.com"' })
+  .regex(
+    /^(?=.{4,48}$)([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z][a-z0-9-]{0,61}[a-z0-9]$/,
+    'a domain in lower case of at most 48 characters, e.g. "prod.example.com"',
+  );
+
+export const instanceType = text(/^[a-z][a-z0-9-]*\.[a-z0-9-]+$/, 'an instance type, e.g. "m6i.large"');
+
+// https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/
+const LABEL_KEY = /^([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?\/)?[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$/;
+const LABEL_VALUE = /^([A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?)?$/;
+const RESERVED = /^([a-z0-9.-]+\.)?(kubernetes\.io|k8s\.io|zonewright\.dev)\//;
+
+const reserved = 'outside kubernetes.io, k8s.io and zonewright.dev, which are set by zonewright';
+
+/** @param except keys that people may set all the same */
+export const labelKey = (except: (key: string) => boolean = () => false, but = '') =>
+  text(LABEL_KEY, 'one of a Kubernetes label, e.g. "example.com/team"').refine(
+    (key) => !RESERVED.test(key) || except(key),
+    { error: reserved + but },
+  );
+export const labelValue = text(
+  LABEL_VALUE,
+  'the value of a Kubernetes label: at most 63 letters, digits, "-", "_", "."',
+);
+export const labels = z.record(labelKey(), labelValue).default({});
+
+/** A name that `scheduling_group` of services may say; it is the end of a label's key. */
+export const groupName = text(
+  /^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$/,
+  'the name of a group of workers, e.g. "frontends"',
+);
+
+const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'].map(parseCidr);
+
+/** A range of private addresses that begins where its prefix says, between `shortest` and `longest` bits. */
+export const privateRange = (shortest: number, longest: number, example: string) =>
+  range(`an IPv4 range from /${shortest} to /${longest}, e.g. "${example}"`, (cidr, expected) => {
+    if (cidr.prefix < shortest || cidr.prefix > longest) return expected;
+    if (PRIVATE.some((space) => contains(space, cidr))) return undefined;
+    return `a range of private addresses: within ${PRIVATE.map(formatCidr).join(', ')}`;
+  });
+
+/** A range that rules let in. */
+export const anyRange = range('an IPv4 range, e.g. "192.0.2.0/24"', () => undefined);
+
+/** @param problem what is expected instead of a range that can be read but not used */
+function range(expected: string, problem: (cidr: Cidr, expected: string) => string | undefined) {
+  return z.string({ error: expected }).superRefine((value, context) => {
+    const message = unreadable(value, expected) ?? problem(parseCidr(value), expected);
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
+  });
+}
+
+function unreadable(value: string, expected: string): string | undefined {
+  try {
+    parseCidr(value);
+    return undefined;
+  } catch (error) {
+    // The usual slip: an address of the range in place of its first one.
+    const begins = /begins at "(.+)"/.exec(error instanceof Error ? error.message : '')?.[1];
+    return begins === undefined ? expected : `"${begins}", where a range of that size begins`;
+  }
+}
+
+/** An HTTP proxy. It has no credentials: files that name it are kept in the zone store. */
+export const proxy = z.strictObject({
+  url: text(
+    /^https?:\/\/[\w.-]+(:\d+)?\/?$/,
+    'a URL without user and password, e.g. "http://proxy.example.com:3128"',
+  ),
+  except: z
+    .array(text(/^[\w./-]+$/, 'a domain or a range'))
+    .max(50)
+    .default([]),
+});
+
+/** Only the form of a Kubernetes version. Whether it is supported is checked for new zones and images alone. */
+export const kubernetesVersion = z
+  .string({ error: 'a version, e.g. "1.36.3"' })
+  .regex(/^\d+\.\d+\.(0|[1-9]\d*)$/, { error: 'a version in three parts without "v", e.g. "1.36.3"' });
+
+export const supportedKubernetesVersion = kubernetesVersion.refine(isSupportedKubernetes, {
+  error: SUPPORTED_KUBERNETES,
+});

@@ -1,0 +1,28 @@
+import { ZonewrightError } from '../../errors.ts';
+import { mustFit, type PlannedStep } from '../../plan.ts';
+import { refsOf, type ManifestEntry, type PartRef } from './manifest.ts';
+
+/**
+ * What steps use of a zone that is there, by step.
+ *
+ * @param refusal how the message begins: `Cannot join worker-2 to zone "zone03"`
+ * @throws {ZonewrightError} `Conflict` when the zone lacks one of those that are needed
+ */
+export function usedBy(
+  steps: readonly PlannedStep[],
+  needs: readonly string[],
+  parts: readonly ManifestEntry[],
+  refusal: string,
+): Record<string, PartRef> {
+  const refs = refsOf(parts);
+  const missing = needs.filter((step) => !refs.has(step));
+  if (missing.length > 0) {
+    throw new ZonewrightError(
+      'Conflict',
+      `${refusal}: its manifest lacks ${missing.map((step) => `"${step}"`).join(', ')}`,
+      { details: { missing } },
+    );
+  }
+  mustFit(steps, refs);
+  return Object.fromEntries([...refs].filter(([step]) => needs.includes(step)));
+}

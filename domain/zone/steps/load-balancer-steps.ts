@@ -1,0 +1,80 @@
+/** Network load balancers before the borders and before the API servers, where a zone's file wants them. */
+import { sha256Hex } from '../../hash.ts';
+import { output, type PlannedStep, type StepName } from '../../plan.ts';
+import { BALANCER_PREFIX } from '../../resources/load-balancer.ts';
+import { directorAddresses, directorSlots, LETTERS } from '../layout/addresses.ts';
+import { machinesOf, type ZoneLayout } from '../layout/layout.ts';
+import { PUBLIC_ROUTE, subnetStep, VPC } from './network-steps.ts';
+import {
+  group,
+  rulesStep,
+  securityGroupStep,
+  tcp,
+  WORLD,
+  type Balanced,
+  type Rule,
+  type Rules,
+} from './rules.ts';
+
+export const API_PORT = 6443;
+
+export const balancerStep = (role: Balanced): StepName<'load-balancer'> => `network/load-balancer-${role}`;
+
+/** Roles that have one before them. */
+export const balancedIn = ({ spec }: ZoneLayout): Balanced[] => [
+  ...(spec.border.loadBalancer ? (['border'] as const) : []),
+  ...(spec.api?.by === 'load-balancer' ? (['director'] as const) : []),
+];
+
+export const portsOf = ({ spec }: Pick<ZoneLayout, 'spec'>, role: Balanced): number[] =>
+  role === 'border' ? [...new Set(spec.border.publicPorts)] : [API_PORT];
+
+export const balancerSteps = (layout: ZoneLayout): PlannedStep[] =>
+  balancedIn(layout).map((role) => ({
+    step: balancerStep(role),
+    kind: 'load-balancer',
+    name: `${layout.domain}-${role}`,
+    role,
+    summary: `creating the load balancer of the ${role}s`,
+    plan: {
+      // Environments may share an account.
+      name: `${BALANCER_PREFIX}${layout.zone}-${sha256Hex(layout.domain).slice(0, 7)}-${role}`,
+      vpcId: output(VPC),
+      subnetIds: LETTERS.map((letter) => output(subnetStep(`public-${letter}`))),
+      securityGroupId: output(securityGroupStep(`${role}-balancer`)),
+      ports: portsOf(layout, role),
+      ...targetsOf(layout, role),
+    },
+    after: [PUBLIC_ROUTE, rulesStep(`${role}-balancer`)],
+  }));
+
+/** Borders are added and drained as they come and go. Of directors it has all slots, as the proxy of each machine does. */
+const targetsOf = (layout: ZoneLayout, role: Balanced) =>
+  role === 'border'
+    ? { targets: machinesOf(layout, role).map(({ privateIp }) => privateIp), showsClients: true }
+    : {
+        targets: directorAddresses(layout.addresses, directorSlots(layout.spec)),
+        healthPath: '/readyz',
+        showsClients: false,
+      };
+
+const apiClients = ({ spec }: ZoneLayout): Rule[] =>
+  [...new Set(spec.api?.from)].map((cidr) => tcp(API_PORT, { cidr }, 'API server, from outside'));
+
+export const balancerRules = (layout: ZoneLayout, role: Balanced): Rules => ({
+  ingress:
+    role === 'border' ? portsOf(layout, role).map((port) => tcp(port, WORLD, 'public')) : apiClients(layout),
+  egress: portsOf(layout, role).map((port) => tcp(port, group(role), 'targets')),
+});
+
+/** Whom directors hear beside the zone itself. */
+export const apiFromOutside = (layout: ZoneLayout): Rule[] =>
+  balancedIn(layout).includes('director')
+    ? [tcp(API_PORT, group('director-balancer'), 'API server')]
+    : apiClients(layout);
+
+/** Of a record that leads to it. */
+export const aliasOf = (role: Balanced) => ({
+  values: [output(balancerStep(role), 'dnsName')],
+  aliasIn: output(balancerStep(role), 'hostedZoneId'),
+});

@@ -1,0 +1,166 @@
+import { output, type PlannedStep, type StepName } from '../../plan.ts';
+import { aclEntries } from '../spec/acl.ts';
+import { borderRanges, LETTERS, natIp } from '../layout/addresses.ts';
+import { hasBalancers, machinesOf, type ZoneLayout } from '../layout/layout.ts';
+
+export type Letter = (typeof LETTERS)[number];
+
+export const VPC: StepName<'vpc'> = 'network/vpc';
+const GATEWAY: StepName<'internet-gateway'> = 'network/internet-gateway';
+export const PUBLIC_ROUTE: StepName<'route'> = 'network/route-public-internet';
+export const privateRoute = (letter: string): StepName<'route'> => `network/route-private-${letter}-internet`;
+export const subnetStep = (name: string): StepName<'subnet'> => `network/subnet-${name}`;
+export const borderAddress = (slot: number): StepName<'elastic-ip'> => `network/elastic-ip-border-${slot}`;
+
+export const natAddress = (letter: string): StepName<'elastic-ip'> => `network/elastic-ip-nat-${letter}`;
+const natGateway = (letter: string): StepName<'nat-gateway'> => `network/nat-gateway-${letter}`;
+
+/** Route tables of the VPC: one for the public subnets, one for each private one. */
+export const ROUTE_TABLES = ['public', ...LETTERS.map((letter) => `private-${letter}`)];
+export const routeTableStep = (table: string): StepName<'route-table'> => `network/route-table-${table}`;
+
+/** VPC, gateways, subnets, addresses, route tables, the routes out and the way to S3. */
+export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
+  {
+    step: VPC,
+    kind: 'vpc',
+    name: layout.domain,
+    summary: `creating VPC ${layout.addresses.vpcCidr}`,
+    plan: { cidr: layout.addresses.vpcCidr },
+  },
+  {
+    step: GATEWAY,
+    kind: 'internet-gateway',
+    name: layout.domain,
+    summary: 'creating the internet gateway',
+    plan: { vpcId: output(VPC) },
+  },
+  ...layout.addresses.subnets.map(({ name, cidr, availabilityZone }): PlannedStep => ({
+    step: subnetStep(name),
+    kind: 'subnet',
+    name: `${layout.domain}-${name}`,
+    summary: `creating subnet ${name} ${cidr} in ${availabilityZone}`,
+    plan: {
+      vpcId: output(VPC),
+      cidr,
+      availabilityZone,
+      ...(name.startsWith('public') && hasBalancers(layout) ? { reserved: borderRanges(cidr) } : {}),
+    },
+  })),
+  ...borderAddressSteps(layout),
+  ...aclSteps(layout),
+  ...natSteps(layout),
+  ...routeTableSteps(layout),
+  {
+    step: 'network/s3-endpoint',
+    kind: 's3-endpoint',
+    name: layout.domain,
+    summary: 'giving the private subnets their way to S3',
+    plan: {
+      vpcId: output(VPC),
+      region: layout.spec.region,
+      routeTableIds: LETTERS.map((letter) => output(routeTableStep(`private-${letter}`))),
+    },
+  },
+];
+
+export const borderAddressSteps = (layout: ZoneLayout): PlannedStep[] =>
+  machinesOf(layout, 'border').map(({ name, slot }) => ({
+    step: borderAddress(slot),
+    kind: 'elastic-ip',
+    name: `${layout.domain}-${name}`,
+    role: 'border',
+    summary: `allocating the Elastic IP of ${name}`,
+    plan: {},
+  }));
+
+function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
+  const { acl } = spec.network;
+  if (acl === undefined) return [];
+  const own = [addresses.vpcCidr, addresses.podCidr];
+  const subnetIds = LETTERS.map((letter) => output(subnetStep(`public-${letter}`)));
+  const plan = {
+    vpcId: output(VPC),
+    subnetIds,
+    ingress: aclEntries(acl.ingress, own),
+    egress: aclEntries(acl.egress, own),
+  };
+  return [
+    { step: 'network/acl', kind: 'network-acl', name: domain, summary: 'creating the network ACL', plan },
+  ];
+}
+
+/** Letters of the availability zones with a NAT gateway. */
+export const natLetters = ({ spec }: Pick<ZoneLayout, 'spec'>): readonly Letter[] =>
+  spec.network.nat === 'single' ? ['a'] : LETTERS;
+
+/** Letter of the NAT gateway through which a private subnet reaches the world. @param nats letters of those there are */
+export const gatewayFor = (letter: Letter, nats: readonly Letter[]): Letter =>
+  nats.includes(letter) ? letter : 'a';
+
+const natSteps = (layout: ZoneLayout): PlannedStep[] =>
+  natLetters(layout).flatMap((letter): PlannedStep[] => [
+    {
+      step: natAddress(letter),
+      kind: 'elastic-ip',
+      name: `${layout.domain}-nat-${letter}`,
+      summary: `allocating the Elastic IP of NAT gateway ${letter}`,
+      plan: {},
+    },
+    {
+      step: natGateway(letter),
+      kind: 'nat-gateway',
+      name: `${layout.domain}-nat-${letter}`,
+      summary: `creating NAT gateway ${letter}`,
+      plan: {
+        subnetId: output(subnetStep(`public-${letter}`)),
+        allocationId: output(natAddress(letter)),
+        privateIp: natIp(layout.addresses, LETTERS.indexOf(letter)),
+      },
+      // EC2 lets a NAT gateway fail whose VPC has no internet gateway yet.
+      after: [GATEWAY],
+    },
+  ]);
+
+function routeTableSteps(layout: ZoneLayout): PlannedStep[] {
+  const table = (name: string, subnets: readonly string[]): PlannedStep => ({
+    step: routeTableStep(name),
+    kind: 'route-table',
+    name: `${layout.domain}-${name}`,
+    summary: `creating route table ${name}`,
+    plan: { vpcId: output(VPC), subnetIds: subnets.map((subnet) => output(subnetStep(subnet))) },
+  });
+  const nats = natLetters(layout);
+  return [
+    table(
+      'public',
+      LETTERS.map((letter) => `public-${letter}`),
+    ),
+    ...LETTERS.map((letter) => table(`private-${letter}`, [`private-${letter}`])),
+    {
+      step: PUBLIC_ROUTE,
+      kind: 'route',
+      name: `${layout.domain}-public`,
+      summary: 'routing the public subnets to the internet gateway',
+      plan: {
+        routeTableId: output(routeTableStep('public')),
+        destination: '0.0.0.0/0',
+        target: { internetGatewayId: output(GATEWAY) },
+      },
+    },
+    ...LETTERS.map((letter): PlannedStep => {
+      const nat = gatewayFor(letter, nats);
+      return {
+        step: privateRoute(letter),
+        kind: 'route',
+        name: `${layout.domain}-private-${letter}`,
+        summary: `routing subnet private-${letter} to NAT gateway ${nat}`,
+        plan: {
+          routeTableId: output(routeTableStep(`private-${letter}`)),
+          destination: '0.0.0.0/0',
+          target: { natGatewayId: output(natGateway(nat)) },
+        },
+      };
+    }),
+  ];
+}

@@ -1,0 +1,43 @@
+/** A rule of a security group, in short. */
+import { output, type Planned, type StepName } from '../../plan.ts';
+import type { MachineRole } from '../../pki/facts.ts';
+import type { PlanOf } from '../../resources/index.ts';
+
+export type Rule = Planned<PlanOf<'security-group-rules'>>['ingress'][number];
+export type Peer = Rule['peer'];
+
+export interface Rules {
+  readonly ingress: readonly Rule[];
+  readonly egress: readonly Rule[];
+}
+
+export type Balanced = Exclude<MachineRole, 'worker'>;
+/** What has a security group. */
+export type Grouped = MachineRole | `${Balanced}-balancer`;
+
+export const securityGroupStep = (role: Grouped): StepName<'security-group'> =>
+  `network/security-group-${role}`;
+export const rulesStep = (role: Grouped): StepName<'security-group-rules'> =>
+  `network/security-group-rules-${role}`;
+
+export const WORLD: Peer = { cidr: '0.0.0.0/0' };
+export const group = (role: Grouped): Peer => ({ securityGroupId: output(securityGroupStep(role)) });
+
+export const tcp = (port: number, peer: Peer, description: string): Rule => ({
+  protocol: 'tcp',
+  fromPort: port,
+  toPort: port,
+  peer,
+  description,
+});
+export const udp = (port: number, peer: Peer, description: string): Rule => ({
+  ...tcp(port, peer, description),
+  protocol: 'udp',
+});
+export const everything = (peer: Peer, description: string): Rule => ({ protocol: '-1', peer, description });
+
+/** Whoever may ask for names does so by either. */
+export const names = (peer: Peer): Rule[] => [
+  udp(53, peer, 'names of the zone'),
+  tcp(53, peer, 'names of the zone'),
+];

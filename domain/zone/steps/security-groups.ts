@@ -1,0 +1,201 @@
+import { RELAY } from '../../machines/host-relay.ts';
+import { LOGS_PORT } from '../../machines/kept-logs.ts';
+import { MONITORED_PORTS } from '../../machines/monitoring.ts';
+import { ROLES, type MachineRole } from '../../pki/facts.ts';
+import { output, type PlannedStep } from '../../plan.ts';
+import { isSame } from '../../same.ts';
+import { API_PORT as API, apiFromOutside, balancedIn, balancerRules } from './load-balancer-steps.ts';
+import type { ZoneLayout } from '../layout/layout.ts';
+import { VPC } from './network-steps.ts';
+import {
+  everything,
+  group,
+  names,
+  rulesStep,
+  securityGroupStep,
+  tcp,
+  udp,
+  WORLD,
+  type Grouped,
+  type Peer,
+  type Rule,
+  type Rules,
+} from './rules.ts';
+
+const ETCD_CLIENT = 2379;
+const ETCD_PEER = 2380;
+const DISCOVERY_CLIENT = 2389;
+const DISCOVERY_PEER = 2390;
+const KUBELET = 10_250;
+const SSH = 22;
+
+/** A group for each role and load balancer, and what it may hear and say. */
+export const securityGroupSteps = (layout: ZoneLayout): PlannedStep[] => [
+  ...ROLES.flatMap((role) => groupSteps(layout, role, withHosts(layout, RULES[role](layout)))),
+  ...balancedIn(layout).flatMap((role) =>
+    groupSteps(layout, `${role}-balancer`, balancerRules(layout, role)),
+  ),
+];
+
+const RULES: Readonly<Record<MachineRole, (layout: ZoneLayout) => Rules>> = {
+  border: borderRules,
+  director: directorRules,
+  worker: workerRules,
+};
+
+const pods = ({ addresses }: ZoneLayout): Peer => ({ cidr: addresses.podCidr });
+const throughBorder = ({ spec }: ZoneLayout): boolean => spec.border.sshFrom.length > 0;
+
+/**
+ * What every machine asks of the world: the store and AWS by HTTPS (or HTTP), and the time. Security groups do not
+ * filter the VPC's resolver: https://docs.aws.amazon.com/vpc/latest/userguide/vpc-security-groups.html
+ */
+const COMMON: readonly Rule[] = [
+  tcp(443, WORLD, 'AWS and downloads'),
+  tcp(80, WORLD, 'AWS and downloads without TLS'),
+  udp(123, WORLD, 'time'),
+];
+
+function borderRules(layout: ZoneLayout): Rules {
+  const { spec } = layout;
+  return {
+    ingress: [
+      ...[...new Set(spec.border.publicPorts)].map((port) => tcp(port, WORLD, 'public')),
+      ...[...new Set(spec.border.sshFrom)].map((cidr) => tcp(SSH, { cidr }, 'ssh')),
+      ...(['director', 'worker'] as const).flatMap((role) => names(group(role))),
+      ...names(pods(layout)),
+      ...(spec.hosts ? [tcp(RELAY.port, { cidr: spec.hosts.cidr }, 'zone store, for hosts')] : []),
+      ...ROLES.flatMap((role) => logs(layout, group(role))),
+    ],
+    egress: [
+      ...COMMON,
+      ...elsewhere(layout),
+      tcp(API, group('director'), 'API server'),
+      tcp(ETCD_CLIENT, group('director'), 'health of etcd'),
+      tcp(DISCOVERY_CLIENT, group('director'), 'discovery'),
+      tcp(KUBELET, group('worker'), 'kubelet'),
+      tcp(10_256, group('worker'), 'health of kube-proxy'),
+      everything(pods(layout), 'pods'),
+      ...(['director', 'worker'] as const).flatMap((role) => monitored(layout, role, group(role))),
+      ...logs(layout, group('border')),
+      ...(throughBorder(layout)
+        ? (['director', 'worker'] as const).map((role) => tcp(SSH, group(role), 'ssh'))
+        : []),
+    ],
+  };
+}
+
+/** Whom a border asks beside AWS, where that is at a port of its own. */
+function elsewhere({ spec, facts }: ZoneLayout): Rule[] {
+  const portOf = (url: string | undefined): number => Number(url && new URL(url).port) || 443;
+  const asked = new Map([
+    [portOf(spec.signIn?.issuer), 'who people are'],
+    [portOf(spec.https?.directory), 'certificates'],
+    // The zone's worker takes its work from there.
+    [Number(facts.temporal.address.split(':').at(-1)), 'Temporal'],
+  ]);
+  return [...asked].flatMap(([port, what]) => ([80, 443].includes(port) ? [] : [tcp(port, WORLD, what)]));
+}
+
+function directorRules(layout: ZoneLayout): Rules {
+  const members = [
+    tcp(ETCD_CLIENT, group('director'), 'etcd clients'),
+    tcp(ETCD_PEER, group('director'), 'etcd peers'),
+    tcp(DISCOVERY_CLIENT, group('director'), 'discovery'),
+    tcp(DISCOVERY_PEER, group('director'), 'discovery peers'),
+    tcp(API, group('director'), 'API server'),
+  ];
+  return {
+    ingress: [
+      ...members,
+      tcp(API, group('border'), 'API server'),
+      tcp(API, group('worker'), 'API server'),
+      ...apiFromOutside(layout),
+      // Pods keep their own address on the way, which no security group is known for.
+      tcp(API, pods(layout), 'API server, from pods'),
+      tcp(ETCD_CLIENT, group('border'), 'health of etcd'),
+      tcp(DISCOVERY_CLIENT, group('border'), 'discovery: services'),
+      tcp(DISCOVERY_CLIENT, group('worker'), 'discovery: presence'),
+      tcp(DISCOVERY_CLIENT, pods(layout), 'discovery: locks of services'),
+      ...(throughBorder(layout) ? [tcp(SSH, group('border'), 'ssh')] : []),
+      ...monitored(layout, 'director', group('border')),
+    ],
+    egress: [
+      ...COMMON,
+      ...members,
+      ...names(group('border')),
+      ...logs(layout, group('border')),
+      tcp(KUBELET, group('worker'), 'kubelet: exec and logs'),
+      everything(pods(layout), 'pods: webhooks and aggregated APIs'),
+    ],
+  };
+}
+
+function workerRules(layout: ZoneLayout): Rules {
+  return {
+    ingress: [
+      tcp(KUBELET, group('director'), 'kubelet: exec and logs'),
+      everything(group('director'), 'pods, from API servers'),
+      // To pods; a rule cannot tell them from the node they are on. Kubelet and ssh are among it.
+      everything(group('border'), 'pods, from the router'),
+      everything(group('worker'), 'pods, from nodes'),
+      everything(pods(layout), 'pods, from pods'),
+    ],
+    egress: [
+      ...COMMON,
+      ...names(group('border')),
+      ...logs(layout, group('border')),
+      tcp(API, group('director'), 'API server'),
+      tcp(DISCOVERY_CLIENT, group('director'), 'discovery'),
+      everything(group('worker'), 'nodes'),
+      everything(pods(layout), 'pods'),
+    ],
+  };
+}
+
+/** Groups refer to each other, so their rules come after all. */
+function groupSteps({ domain }: ZoneLayout, role: Grouped, rules: Rules): PlannedStep[] {
+  const name = `${domain}-${role}`;
+  return [
+    {
+      ...{ step: securityGroupStep(role), kind: 'security-group', name, role },
+      summary: `creating security group ${role}`,
+      plan: { vpcId: output(VPC), groupName: name, description: `Machines of role ${role} of ${domain}` },
+    },
+    {
+      ...{ step: rulesStep(role), kind: 'security-group-rules', name, role },
+      summary: `setting the rules of security group ${role}`,
+      plan: { groupId: output(securityGroupStep(role)), ...rules },
+    },
+  ];
+}
+
+/** Hosts that are not EC2's are in no group: what holds for workers holds for their range. */
+function withHosts({ spec: { hosts } }: ZoneLayout, { ingress, egress }: Rules): Rules {
+  if (hosts === undefined) return { ingress, egress };
+  // EC2 refuses a rule twice, whatever it is said to be for.
+  const isAmong = (rules: readonly Rule[], rule: Rule) =>
+    rules.some((one) => isSame({ ...one, description: rule.description }, rule));
+  const widened = (rules: readonly Rule[]) => [
+    ...rules,
+    ...rules
+      .filter(({ peer }) => isSame(peer, group('worker')))
+      .map((rule) => ({ ...rule, peer: { cidr: hosts.cidr } }))
+      .filter((rule) => !isAmong(rules, rule)),
+  ];
+  return { ingress: widened(ingress), egress: widened(egress) };
+}
+
+// Ways that a zone needs which is monitored, and no other has.
+
+/** What Prometheus asks of machines of a role, from the border. */
+const monitored = ({ spec }: ZoneLayout, role: 'director' | 'worker', peer: Peer): Rule[] => {
+  if (spec.monitoring !== true) return [];
+  const { machine, etcd, discovery } = MONITORED_PORTS;
+  const ports = role === 'director' ? [machine, etcd, discovery] : [machine];
+  return ports.map((port) => tcp(port, peer, 'metrics'));
+};
+
+/** What machines send to the border. */
+const logs = ({ spec }: ZoneLayout, peer: Peer): Rule[] =>
+  spec.monitoring === true ? [tcp(LOGS_PORT, peer, 'journals')] : [];

@@ -1,0 +1,51 @@
+import { output, type PlannedStep, type StepName } from '../../plan.ts';
+import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
+import { subnetStep } from './network-steps.ts';
+import { securityGroupStep } from './rules.ts';
+import type { Volume } from '../../volume.ts';
+
+export const interfaceStep = (machine: string): StepName<'network-interface'> =>
+  `machines/${machine}/interface`;
+export const etcdVolumeStep = (machine: string): StepName<'data-volume'> => `machines/${machine}/etcd-volume`;
+export const dataVolumeStep = (machine: string): StepName<'data-volume'> => `machines/${machine}/data-volume`;
+
+/**
+ * What a director with a volume for etcd has beside its machine, and leaves to the next one: its address and its data. So the
+ * next one is the same member of etcd. A worker with a volume for data leaves that.
+ */
+export function slotSteps({ domain }: ZoneLayout, machine: MachinePlan): PlannedStep[] {
+  const { name, role, subnet, privateIp, availabilityZone, etcdVolume, dataVolume } = machine;
+  const common = { name: `${domain}-${name}`, role };
+  const volumeAt = (step: StepName<'data-volume'>, of: string, volume: Volume): PlannedStep => ({
+    ...common,
+    step,
+    kind: 'data-volume',
+    summary: `creating the volume of ${of} of ${name} in ${availabilityZone}`,
+    plan: { availabilityZone, encrypted: true, volume },
+  });
+  if (dataVolume !== undefined) return [volumeAt(dataVolumeStep(name), 'data', dataVolume)];
+  if (etcdVolume === undefined) return [];
+  return [
+    {
+      ...common,
+      step: interfaceStep(name),
+      kind: 'network-interface',
+      summary: `reserving ${privateIp} for ${name}`,
+      plan: {
+        subnetId: output(subnetStep(subnet)),
+        privateIp,
+        securityGroupIds: [output(securityGroupStep(role))],
+      },
+    },
+    volumeAt(etcdVolumeStep(name), 'etcd', etcdVolume),
+  ];
+}
+
+/** What a machine takes over from its slot, where it has one. */
+export const takenFromSlot = ({ name, etcdVolume, dataVolume }: MachinePlan) =>
+  dataVolume
+    ? { volumeId: output(dataVolumeStep(name)) }
+    : etcdVolume && {
+        networkInterfaceId: output(interfaceStep(name)),
+        volumeId: output(etcdVolumeStep(name)),
+      };

@@ -1,0 +1,131 @@
+/** Lives of network load balancers beside the emulator's records: one node each, in the first of its subnets. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { BalancedPort, BalancerNode, StartBalancer } from '../../balancer/model.ts';
+import { anyAddress, freeElasticAddress } from './addresses.ts';
+import type { World } from '../proxy/world.ts';
+import { itemsOf, need, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
+
+interface Balancer {
+  readonly node: BalancerNode;
+  readonly interfaceId: string;
+  readonly dnsName: string;
+  readonly publicIp: string;
+  readonly activeAt: number;
+}
+
+export class Balancers {
+  readonly #world: World;
+  readonly #start: StartBalancer;
+  /** By their ARNs. */
+  readonly #all = new Map<string, Balancer>();
+  /** By the ARN of their group and their address: when each is drained, or never. */
+  readonly #targets = new Map<string, Map<string, number>>();
+  /** Who checks the targets of a group. */
+  readonly #served = new Map<string, { readonly node: BalancerNode; readonly port: number }>();
+
+  constructor(world: World, start: StartBalancer) {
+    this.#world = world;
+    this.#start = start;
+  }
+
+  async list(
+    action: string,
+    set: string,
+    params: Readonly<Record<string, string>> = {},
+  ): Promise<XmlObject[]> {
+    return itemsOf(await this.#world.emulator.ask('elasticloadbalancing', action, params), set);
+  }
+
+  get addresses(): string[] {
+    return [...this.#all.values()].map(({ publicIp }) => publicIp);
+  }
+
+  stateOf = (arn: string): string =>
+    Date.now() < (this.#all.get(arn)?.activeAt ?? Infinity) ? 'provisioning' : 'active';
+
+  async add(made: XmlObject, SubnetId: string, groups: readonly string[]): Promise<void> {
+    const world = this.#world;
+    const [arn, dnsName] = [need(made, 'LoadBalancerArn'), `${need(made, 'DNSName')}.`];
+    const card = await world.emulator.ec2('CreateNetworkInterface', {
+      ...{
+        SubnetId,
+        PrivateIpAddress: await anyAddress(world, SubnetId),
+        Description: `ELB net/${need(made, 'LoadBalancerName')}`,
+      },
+      ...Object.fromEntries(groups.map((id, at) => [`SecurityGroupId.${at + 1}`, id])),
+    });
+    const interfaceId = need(objectOf(card, 'networkInterface'), 'networkInterfaceId');
+    const publicIp = await freeElasticAddress(world);
+    world.mirror.guests.set(interfaceId, { instanceId: arn, publicIp, isOpen: groups.length === 0 });
+    world.route53.store.balancers.set(dnsName, publicIp);
+    await world.mirror.apply(['networkInterfaceSet']);
+    const node = this.#start(world.network.machineNamespace(interfaceId));
+    this.#all.set(arn, { node, interfaceId, dnsName, publicIp, activeAt: Date.now() + world.delays.natMs });
+  }
+
+  /** Its interface stays for a while, and keeps subnet, group and gateway from being deleted. */
+  async remove(arn: string): Promise<void> {
+    const { route53, delays, ec2Lock, emulator, mirror } = this.#world;
+    const balancer = this.#all.get(arn);
+    if (balancer === undefined) return;
+    this.#all.delete(arn);
+    balancer.node.close();
+    route53.store.balancers.delete(balancer.dnsName);
+    await sleep(delays.natMs, undefined, { ref: false });
+    await ec2Lock.run(async () => {
+      await emulator.ec2('DeleteNetworkInterface', { NetworkInterfaceId: balancer.interfaceId });
+      mirror.guests.delete(balancer.interfaceId);
+      await mirror.apply(['networkInterfaceSet']);
+    });
+  }
+
+  setTargets(group: string, addresses: readonly string[], stay: boolean): void {
+    const targets = this.#targets.get(group) ?? new Map<string, number>();
+    for (const address of addresses)
+      targets.set(address, stay ? Infinity : Date.now() + this.#world.delays.natMs);
+    this.#targets.set(group, targets);
+  }
+
+  healthOf(group: string): { readonly address: string; readonly state: string }[] {
+    const served = this.#served.get(group);
+    return [...(this.#targets.get(group) ?? [])]
+      .filter(([, until]) => until > Date.now())
+      .map(([address, until]) => ({
+        address,
+        state:
+          until < Infinity
+            ? 'draining'
+            : (served?.node.stateOf(`${this.#hostOf(address)}:${served.port}`) ?? 'unused'),
+      }));
+  }
+
+  /** A target is an address, or the id of an instance. */
+  #hostOf = (target: string): string => this.#world.instances.get(target)?.privateIp ?? target;
+
+  /** Tells the nodes what the records say now. */
+  async follow(): Promise<void> {
+    const groups = await this.list('DescribeTargetGroups', 'TargetGroups');
+    for (const [LoadBalancerArn, { node }] of this.#all) {
+      const listeners = await this.list('DescribeListeners', 'Listeners', { LoadBalancerArn });
+      const ports = listeners.map((listener): BalancedPort => {
+        const [arn, port] = [
+          need(itemsOf(listener, 'DefaultActions')[0]!, 'TargetGroupArn'),
+          Number(listener['Port']),
+        ];
+        const group = groups.find((one) => one['TargetGroupArn'] === arn) ?? {};
+        this.#served.set(arn, { node, port });
+        return {
+          port,
+          targetPort: Number(group['Port'] ?? port),
+          targets: this.healthOf(arn).flatMap(({ address, state }) =>
+            state === 'draining' ? [] : [this.#hostOf(address)],
+          ),
+          healthPath: group['HealthCheckProtocol'] === 'HTTPS' ? textOf(group, 'HealthCheckPath') : undefined,
+          intervalSeconds: Number(group['HealthCheckIntervalSeconds']),
+          threshold: Number(group['UnhealthyThresholdCount']),
+        };
+      });
+      node.serve(ports);
+    }
+  }
+}

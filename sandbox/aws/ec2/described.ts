@@ -1,0 +1,38 @@
+/** What descriptions of images and of snapshots have in common. */
+import { AwsError, ec2Answer, matchesPattern, type Answer, type Call, type Filter } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import type { XmlObject } from '../proxy/xml.ts';
+import { SOURCE_OWNER, type Tags } from './images.ts';
+
+export function ownedBy(world: World, ownerId: string, owners: readonly string[]): boolean {
+  if (owners.length === 0) return true;
+  const alias: Readonly<Record<string, string>> = {
+    self: world.accountId,
+    amazon: SOURCE_OWNER,
+    'aws-marketplace': '',
+  };
+  return owners.some((owner) => (alias[owner] ?? owner) === ownerId);
+}
+
+/** Whether a filter of a description lets something through. */
+export function holds(filter: Filter, facts: Readonly<Record<string, string>>, tags: Tags): boolean {
+  const { name, values } = filter;
+  const matchesAny = (value: string | undefined): boolean =>
+    value !== undefined && values.some((pattern) => matchesPattern(pattern, value));
+  if (name.startsWith('tag:')) return matchesAny(tags[name.slice(4)]);
+  if (name === 'tag-key') return Object.keys(tags).some(matchesAny);
+  if (!(name in facts)) throw new AwsError('InvalidParameterValue', `The filter '${name}' is invalid`);
+  return matchesAny(facts[name]);
+}
+
+/** The page that is asked for. */
+export function page(call: Call, set: string, items: readonly XmlObject[]): Answer {
+  const start = Number(call.params.get('NextToken') ?? '0');
+  const end = start + Number(call.params.get('MaxResults') ?? items.length);
+  const more = end < items.length ? { nextToken: String(end) } : {};
+  return ec2Answer(call, { [set]: { item: items.slice(start, end) }, ...more });
+}
+
+export const tagsXml = (tags: Tags): XmlObject => ({
+  item: Object.entries(tags).map(([key, value]) => ({ key, value })),
+});

@@ -1,0 +1,46 @@
+/** Machines that EC2 knows nothing of: plain Debian outside a VPC, whose way in is an interface there, as that of a VPN is. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { z } from 'zod';
+import type { World } from '../proxy/world.ts';
+
+export const hostSchema = z.strictObject({
+  interfaceId: z.string().regex(/^eni-[0-9a-f]+$/),
+  address: z.ipv4(),
+});
+
+const idOf = (interfaceId: string): string => interfaceId.replace('eni-', 'host-');
+
+/** It has no metadata and no credentials. Answers the id of its machine. */
+export async function bootHost(
+  world: World,
+  home: string,
+  { interfaceId, address }: z.output<typeof hostSchema>,
+): Promise<{ id: string }> {
+  const { images, mirror, machines, ec2Lock } = world;
+  const instanceId = idOf(interfaceId);
+  const withoutCloud = join(home, 'host-layer');
+  mkdirSync(join(withoutCloud, 'etc/cloud'), { recursive: true });
+  writeFileSync(join(withoutCloud, 'etc/cloud/cloud-init.disabled'), '');
+  mirror.guests.set(interfaceId, { instanceId, outside: address });
+  await ec2Lock.run(() => mirror.apply());
+  const source = images.images.findLast(({ ownerId }) => ownerId !== world.accountId);
+  await machines.boot({
+    instanceId,
+    interfaceId,
+    hostname: 'host',
+    layers: [withoutCloud, ...images.layerPaths(source?.layers ?? [])],
+  });
+  return { id: instanceId };
+}
+
+/** Ends all that there are. */
+export async function removeHosts({ mirror, machines, ec2Lock }: World): Promise<void> {
+  for (const [interfaceId, { instanceId, outside }] of mirror.guests) {
+    if (outside === undefined) continue;
+    await machines.stop(instanceId, 1);
+    await machines.remove(instanceId);
+    mirror.guests.delete(interfaceId);
+  }
+  await ec2Lock.run(() => mirror.apply());
+}

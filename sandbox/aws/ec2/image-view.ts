@@ -1,0 +1,106 @@
+/**
+ * How images are described.
+ * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeImages.html
+ */
+import { AwsError, ec2Answer, filtersOf, listOf, type Answer, type Call } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import type { XmlObject } from '../proxy/xml.ts';
+import { holds, ownedBy, page, tagsXml } from './described.ts';
+import { ROOT_GIB, SOURCE_OWNER, type StoredImage } from './images.ts';
+
+export const imageState = (image: StoredImage): string =>
+  image.availableAt > Date.now() ? 'pending' : 'available';
+
+export function describeImages(world: World, call: Call): Answer {
+  const ids = listOf(call.params, 'ImageId');
+  for (const id of ids) {
+    if (world.images.image(id) === undefined)
+      throw new AwsError('InvalidAMIID.NotFound', `The image id '[${id}]' does not exist`);
+  }
+  const owners = listOf(call.params, 'Owner');
+  const filters = filtersOf(call.params);
+  const found = world.images.images.filter(
+    (image) =>
+      (ids.length === 0 || ids.includes(image.id)) &&
+      ownedBy(world, image.ownerId, owners) &&
+      filters.every((filter) => holds(filter, imageFacts(world, image), image.tags)),
+  );
+  return page(
+    call,
+    'imagesSet',
+    found.map((image) => imageXml(world, image)),
+  );
+}
+
+export function imageAttribute(world: World, call: Call): Answer {
+  const id = call.params.get('ImageId') ?? '';
+  const image = world.images.image(id);
+  if (image === undefined)
+    throw new AwsError('InvalidAMIID.NotFound', `The image id '[${id}]' does not exist`);
+  const attribute = call.params.get('Attribute') ?? '';
+  const values: Record<string, XmlObject> = {
+    imdsSupport: { value: image.imdsSupport ?? '' },
+    description: { value: image.description },
+    launchPermission: { item: (image.launchPermissions ?? []).map((userId) => ({ userId })) },
+  };
+  return ec2Answer(call, { imageId: id, [attribute]: values[attribute] ?? {} });
+}
+
+function imageFacts(world: World, image: StoredImage): Readonly<Record<string, string>> {
+  return {
+    ...{ name: image.name, description: image.description, 'image-id': image.id, state: imageState(image) },
+    ...{ architecture: image.architecture, 'owner-id': image.ownerId, 'creation-date': image.creationDate },
+    ...{ 'root-device-type': 'ebs', 'root-device-name': image.rootDeviceName, 'virtualization-type': 'hvm' },
+    ...{
+      'is-public': String(image.public),
+      'image-type': 'machine',
+      'ena-support': 'true',
+      hypervisor: 'xen',
+    },
+    ...{
+      'block-device-mapping.snapshot-id': image.snapshotId,
+      'owner-alias': image.ownerId === SOURCE_OWNER ? 'amazon' : '',
+    },
+    ...{
+      'block-device-mapping.encrypted': String(image.encrypted),
+      'source-instance-id': image.sourceInstanceId ?? '',
+    },
+    'source-image-region': world.region,
+  };
+}
+
+function imageXml(world: World, image: StoredImage): XmlObject {
+  const ebs = {
+    ...{ snapshotId: image.snapshotId, volumeSize: ROOT_GIB, deleteOnTermination: 'true', volumeType: 'gp3' },
+    encrypted: String(image.encrypted),
+  };
+  return {
+    ...{ imageId: image.id, name: image.name, description: image.description, imageState: imageState(image) },
+    ...{ imageOwnerId: image.ownerId, isPublic: String(image.public), architecture: image.architecture },
+    ...{
+      imageLocation: `${image.ownerId}/${image.name}`,
+      imageType: 'machine',
+      creationDate: image.creationDate,
+    },
+    ...{
+      rootDeviceType: 'ebs',
+      rootDeviceName: image.rootDeviceName,
+      virtualizationType: 'hvm',
+      hypervisor: 'xen',
+    },
+    ...{
+      enaSupport: 'true',
+      bootMode: 'uefi-preferred',
+      platformDetails: 'Linux/UNIX',
+      usageOperation: 'RunInstances',
+    },
+    ...(image.imdsSupport === undefined ? {} : { imdsSupport: image.imdsSupport }),
+    ...(image.sourceInstanceId === undefined ? {} : { sourceInstanceId: image.sourceInstanceId }),
+    ...(image.sourceImageId === undefined
+      ? {}
+      : { sourceImageId: image.sourceImageId, sourceImageRegion: world.region }),
+    ...(image.ownerId === SOURCE_OWNER ? { imageOwnerAlias: 'amazon' } : {}),
+    blockDeviceMapping: { item: [{ deviceName: image.rootDeviceName, ebs }] },
+    tagSet: tagsXml(image.tags),
+  };
+}

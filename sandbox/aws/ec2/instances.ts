@@ -1,0 +1,228 @@
+/**
+ * Lives of instances: a record per instance beside the emulator's, and the machine that it stands for.
+ * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ec2-instance-lifecycle.html
+ */
+import type { Machines } from '../../machines/model.ts';
+import { Mutexes, type Mutex } from '../../mutex.ts';
+import { AwsError } from '../proxy/call.ts';
+import type { Emulator } from '../proxy/emulator.ts';
+import type { ImageStore } from './images.ts';
+import {
+  BOOT_FAILED,
+  changeState,
+  OWN_SHUTDOWN,
+  USER_SHUTDOWN,
+  type InstanceRecord,
+} from './instance-record.ts';
+import type { NetworkMirror } from './network-mirror.ts';
+import { itemsOf, textOf } from '../proxy/xml.ts';
+
+export interface InstanceParts {
+  readonly emulator: Emulator;
+  readonly machines: Machines;
+  readonly images: ImageStore;
+  readonly mirror: NetworkMirror;
+  readonly ec2Lock: Mutex;
+  readonly haltSeconds: number;
+}
+
+export class Instances {
+  readonly #parts: InstanceParts;
+  readonly #records = new Map<string, InstanceRecord>();
+  readonly #order = new Mutexes();
+  #closing = false;
+  hollowType: string | undefined;
+
+  constructor(parts: InstanceParts) {
+    this.#parts = parts;
+    parts.machines.onExit((id, reason) => void this.#exited(id, reason));
+  }
+
+  get all(): readonly InstanceRecord[] {
+    return [...this.#records.values()];
+  }
+
+  get(id: string): InstanceRecord | undefined {
+    return this.#records.get(id);
+  }
+
+  /** From here on machines may end without anything following from it. */
+  close(): void {
+    this.#closing = true;
+  }
+
+  /** Takes a new instance on and boots its machine once the network is made. */
+  launch(record: InstanceRecord): void {
+    this.#records.set(record.id, record);
+    this.#boot(record);
+  }
+
+  start(record: InstanceRecord): void {
+    record.state = 'pending';
+    delete record.reason;
+    delete record.reasonTime;
+    this.#boot(record);
+  }
+
+  /** With force, as by pulling the plug. */
+  stop(record: InstanceRecord, force: boolean): void {
+    changeState(record, 'stopping', USER_SHUTDOWN);
+    this.#enqueue(record, async () => {
+      const { machines, haltSeconds } = this.#parts;
+      await (force ? machines.powerCut(record.id) : machines.stop(record.id, haltSeconds));
+      if (record.state === 'stopping') record.state = 'stopped';
+    });
+  }
+
+  terminate(record: InstanceRecord, reason = USER_SHUTDOWN): void {
+    changeState(record, 'shutting-down', reason);
+    this.#enqueue(record, () => this.#end(record));
+  }
+
+  reboot(record: InstanceRecord): void {
+    this.#enqueue(record, async () => {
+      if (record.state === 'running' && !record.isHollow) await this.#parts.machines.reboot(record.id);
+    });
+  }
+
+  /**
+   * Freezes the disk of a stopped instance into a layer. Further captures of the same disk share it.
+   * A running one is halted for it and boots again, as EC2 does without NoReboot.
+   */
+  async capture(record: InstanceRecord): Promise<readonly string[]> {
+    await this.#order.run(record.id, async () => {
+      const running = record.state === 'running';
+      if (running) await this.#parts.machines.stop(record.id, this.#parts.haltSeconds);
+      if (record.captured !== true) {
+        const layer = this.#parts.images.newLayer();
+        await this.#parts.machines.captureLayer(record.id, layer.path);
+        record.layers = [layer.name, ...record.layers];
+        record.captured = true;
+        layer.settle();
+      }
+      if (running) this.#boot(record);
+    });
+    return record.layers;
+  }
+
+  async console(record: InstanceRecord): Promise<string> {
+    return record.lastConsole ?? this.#parts.machines.console(record.id);
+  }
+
+  /** Resolves when nothing of what was begun for the instance is under way. */
+  settled(id: string): Promise<void> {
+    return this.#order.run(id, () => Promise.resolve());
+  }
+
+  #boot(record: InstanceRecord): void {
+    this.#enqueue(record, async () => {
+      if (record.state !== 'pending' && record.state !== 'running') return;
+      try {
+        if (!record.isHollow) await this.#bootMachine(record);
+        if (record.state === 'pending') record.state = 'running';
+      } catch (error) {
+        console.error(`Cannot boot ${record.id}`, error);
+        changeState(record, 'shutting-down', BOOT_FAILED);
+        await this.#end(record);
+      }
+    });
+  }
+
+  async #bootMachine(record: InstanceRecord): Promise<void> {
+    const { machines, images, mirror, ec2Lock } = this.#parts;
+    if (record.captured === true) {
+      // What was captured can no longer be written to: the machine gets a new layer over it.
+      await machines.remove(record.id);
+      record.captured = false;
+      await ec2Lock.run(() => mirror.apply());
+    }
+    if (record.state === 'pending') for (const id of record.diskIds) await machines.volumes.remove(id);
+    // Once the lock is free, the call that launched the instance has made its network.
+    await ec2Lock.run(() => Promise.resolve());
+    await machines.boot({
+      instanceId: record.id,
+      layers: images.layerPaths(record.layers),
+      hostname: `ip-${record.privateIp.replaceAll('.', '-')}`,
+      interfaceId: record.interfaceId,
+    });
+  }
+
+  async #end(record: InstanceRecord): Promise<void> {
+    const { machines, emulator, ec2Lock, mirror, images } = this.#parts;
+    await machines.stop(record.id, Math.min(this.#parts.haltSeconds, 10));
+    record.lastConsole = await machines.console(record.id).catch(() => '');
+    await machines.remove(record.id);
+    for (const id of record.diskIds) await machines.volumes.remove(id);
+    await ec2Lock.run(async () => {
+      await releaseRecords(emulator, record);
+      if (!record.isHollow) await mirror.apply();
+    });
+    await images.removeUnused(this.layersInUse(record));
+    record.state = 'terminated';
+    record.terminatedAt = Date.now();
+  }
+
+  /** Layers that instances stand on, but for one that goes. */
+  layersInUse(except?: InstanceRecord): string[] {
+    const standing = this.all.filter((record) => record.state !== 'terminated' && record !== except);
+    return standing.flatMap(({ layers }) => layers);
+  }
+
+  async #exited(id: string, reason: 'poweroff' | 'reboot' | 'killed'): Promise<void> {
+    const record = this.#records.get(id);
+    if (this.#closing || record === undefined) return;
+    if (record.state !== 'running' && record.state !== 'pending') return;
+    // Whoever runs the machines boots it again.
+    if (reason === 'reboot') return;
+    if (record.shutdownBehavior === 'terminate') return this.terminate(record, OWN_SHUTDOWN);
+    changeState(record, 'stopping', OWN_SHUTDOWN);
+    this.#enqueue(record, async () => {
+      await this.#parts.emulator.ec2('StopInstances', { 'InstanceId.1': id });
+      if (record.state === 'stopping') record.state = 'stopped';
+    });
+  }
+
+  #enqueue(record: InstanceRecord, task: () => Promise<void>): void {
+    this.#order.run(record.id, task).catch((error: unknown) => {
+      if (!this.#closing) console.error(`Instance ${record.id} is stuck in ${record.state}`, error);
+    });
+  }
+}
+
+// The emulator's records of an instance: brought in line with what became of its machine.
+
+/**
+ * Ends the records of a terminated instance: Elastic IPs are free again, and interfaces that were made for it go.
+ * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/terminating-instances.html
+ */
+async function releaseRecords(emulator: Emulator, record: InstanceRecord): Promise<void> {
+  const interfaces = await interfacesOf(emulator, record.id);
+  const { addressesSet } = await emulator.ec2('DescribeAddresses');
+  for (const address of itemsOf({ addressesSet }, 'addressesSet')) {
+    const association = textOf(address, 'associationId');
+    const mapped = interfaces.includes(textOf(address, 'networkInterfaceId') ?? '');
+    if (association !== undefined && (mapped || textOf(address, 'instanceId') === record.id)) {
+      await emulator.ec2('DisassociateAddress', { AssociationId: association });
+    }
+  }
+  await emulator.ec2('TerminateInstances', { 'InstanceId.1': record.id });
+  for (const id of interfaces) {
+    // An interface that was there before stays; what shows it to clients takes it as detached.
+    if (!record.ownInterfaceIds.includes(id)) continue;
+    await ignoring('NotFound', emulator.ec2('DeleteNetworkInterface', { NetworkInterfaceId: id }));
+  }
+}
+
+async function interfacesOf(emulator: Emulator, instanceId: string): Promise<string[]> {
+  const found = await emulator.ec2('DescribeNetworkInterfaces', {
+    'Filter.1.Name': 'attachment.instance-id',
+    'Filter.1.Value.1': instanceId,
+  });
+  return itemsOf(found, 'networkInterfaceSet').flatMap((each) => textOf(each, 'networkInterfaceId') ?? []);
+}
+
+async function ignoring(code: string, done: Promise<unknown>): Promise<void> {
+  await done.catch((error: unknown) => {
+    if (!(error instanceof AwsError) || !error.code.includes(code)) throw error;
+  });
+}

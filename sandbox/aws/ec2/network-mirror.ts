@@ -1,0 +1,80 @@
+/** Keeps the computer's network equal to the emulator's records. */
+import type { Network } from '../../network/model.ts';
+import type { Emulator } from '../proxy/emulator.ts';
+import { itemsOf } from '../proxy/xml.ts';
+import type { InstanceRecord } from './instance-record.ts';
+import {
+  modelOf,
+  SOURCES,
+  type Guests,
+  type NatState,
+  type NetworkRecords,
+  type Source,
+} from './network-records.ts';
+
+/** Calls that change EC2's records and never the network. */
+const UNRELATED = /Tags$|Image|Snapshot|Volume|KeyPair|LaunchTemplate|^AllocateAddress$|^RebootInstances$/;
+
+const ALL = Object.keys(SOURCES) as Source[];
+
+/** What a call can change; of anything else, everything. Reading less makes calls quicker. */
+const CHANGED: ReadonlyArray<readonly [calls: RegExp, changed: readonly Source[]]> = [
+  [/SecurityGroup/, ['securityGroupInfo']],
+  [/NetworkAcl/, ['networkAclSet']],
+  [/InternetGateway$/, ['internetGatewaySet', 'routeTableSet']],
+  [/Route(Table)?(Association)?$/, ['routeTableSet']],
+  [/Subnet$/, ['subnetSet', 'routeTableSet']],
+  [/Address$/, ['networkInterfaceSet', 'natGatewaySet']],
+  [/NetworkInterface/, ['networkInterfaceSet', 'routeTableSet']],
+  [/NatGateway$/, ['natGatewaySet', 'networkInterfaceSet', 'routeTableSet']],
+  [/Instance(s|Attribute|MetadataOptions)$/, ['reservationSet', 'networkInterfaceSet', 'routeTableSet']],
+];
+
+export class NetworkMirror {
+  readonly #emulator: Emulator;
+  readonly #network: Network;
+  readonly #natGateways: (id: string) => NatState | undefined;
+  readonly #instances: () => readonly InstanceRecord[];
+  readonly #records: NetworkRecords = {};
+  #applied = '';
+  readonly guests: Guests = new Map();
+
+  constructor(
+    emulator: Emulator,
+    network: Network,
+    natGateways: (id: string) => NatState | undefined,
+    instances: () => readonly InstanceRecord[],
+  ) {
+    this.#instances = instances;
+    this.#emulator = emulator;
+    this.#network = network;
+    this.#natGateways = natGateways;
+  }
+
+  /** Follows a call that may have changed the network. */
+  async follow(action: string): Promise<void> {
+    if (UNRELATED.test(action)) return;
+    await this.apply(CHANGED.find(([calls]) => calls.test(action))?.[1]);
+  }
+
+  /** Reads what may have changed and has the network follow. */
+  async apply(changed: readonly Source[] = ALL): Promise<void> {
+    const machines = this.#instances().filter(({ isHollow, state }) => !isHollow && state !== 'terminated');
+    const ids = machines.map(({ id }, at) => [`InstanceId.${at + 1}`, id] as const);
+    const read = async (source: Source): Promise<void> => {
+      // Unasked, the emulator tells of the first hundred instances that there ever were.
+      const only = source === 'reservationSet' ? ids : undefined;
+      const found =
+        only?.length === 0 ? {} : await this.#emulator.ec2(SOURCES[source], Object.fromEntries(only ?? []));
+      this.#records[source] = itemsOf(found, source);
+    };
+    await Promise.all(changed.map(read));
+    const publicIpOf = (id: string) => machines.find((one) => one.id === id)?.publicIp;
+    const model = modelOf(this.#records, this.#natGateways, publicIpOf, this.guests);
+    const text = JSON.stringify(model);
+    if (text === this.#applied) return;
+    this.#applied = '';
+    await this.#network.apply(model);
+    this.#applied = text;
+  }
+}

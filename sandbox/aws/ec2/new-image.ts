@@ -1,0 +1,64 @@
+/** Images and snapshots as calls ask for them. */
+import { AwsError, tagSpecification, type Call } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import { newId, ROOT_DEVICE, type StoredImage, type StoredSnapshot } from './images.ts';
+
+/** The name asked for. https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateImage.html: Name */
+export function freeName(world: World, call: Call): string {
+  const name = call.params.get('Name') ?? '';
+  if (!/^[\w()[\] ./\-'@]{3,128}$/.test(name)) {
+    throw new AwsError(
+      'InvalidAMIName.Malformed',
+      `AMI names must be between 3 and 128 characters long: "${name}"`,
+    );
+  }
+  const used = world.images.images.find((image) => image.name === name && image.ownerId === world.accountId);
+  if (used === undefined) return name;
+  throw new AwsError('InvalidAMIName.Duplicate', `AMI name ${name} is already in use by AMI ${used.id}`);
+}
+
+export function requireImage(world: World, id: string): StoredImage {
+  const image = world.images.image(id);
+  if (image === undefined)
+    throw new AwsError('InvalidAMIID.NotFound', `The image id '[${id}]' does not exist`);
+  return image;
+}
+
+export function ownImage(world: World, id: string): StoredImage {
+  const image = requireImage(world, id);
+  if (image.ownerId === world.accountId) return image;
+  throw new AwsError('AuthFailure', `Not authorized for image:${id}`, 403);
+}
+
+type SnapshotFacts = Pick<StoredSnapshot, 'layers' | 'encrypted' | 'volumeId' | 'description' | 'kmsKeyId'>;
+
+/** A snapshot that begins now, with the call's tags for snapshots. */
+export function newSnapshot(world: World, call: Call, facts: SnapshotFacts): StoredSnapshot {
+  const now = Date.now();
+  const snapshot = {
+    ...{ id: newId('snap-'), ownerId: world.accountId, startTime: new Date(now).toISOString() },
+    ...{ tags: tagSpecification(call.params, 'snapshot'), completeAt: now + world.delays.imageMs, ...facts },
+  };
+  world.images.addSnapshot(snapshot);
+  return snapshot;
+}
+
+export function newImage(
+  world: World,
+  call: Call,
+  snapshot: StoredSnapshot,
+  named: { id: string; name: string },
+): StoredImage {
+  const now = Date.now();
+  return {
+    ...named,
+    ...{
+      ownerId: world.accountId,
+      description: call.params.get('Description') ?? '',
+      architecture: 'x86_64',
+    },
+    ...{ creationDate: new Date(now).toISOString(), rootDeviceName: ROOT_DEVICE, snapshotId: snapshot.id },
+    ...{ layers: snapshot.layers, encrypted: snapshot.encrypted, public: false },
+    ...{ tags: tagSpecification(call.params, 'image'), availableAt: now + world.delays.imageMs },
+  };
+}

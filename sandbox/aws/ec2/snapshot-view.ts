@@ -1,0 +1,61 @@
+/**
+ * How snapshots are described.
+ * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeSnapshots.html
+ */
+import { AwsError, filtersOf, listOf, type Answer, type Call } from '../proxy/call.ts';
+import type { World } from '../proxy/world.ts';
+import type { XmlObject } from '../proxy/xml.ts';
+import { holds, ownedBy, page, tagsXml } from './described.ts';
+import { ROOT_GIB, type StoredSnapshot } from './images.ts';
+
+export const snapshotState = (snapshot: StoredSnapshot): string =>
+  snapshot.completeAt > Date.now() ? 'pending' : 'completed';
+
+export function describeSnapshots(world: World, call: Call): Answer {
+  const ids = listOf(call.params, 'SnapshotId');
+  for (const id of ids) {
+    if (world.images.snapshot(id) === undefined)
+      throw new AwsError('InvalidSnapshot.NotFound', `The snapshot '${id}' does not exist.`);
+  }
+  const owners = listOf(call.params, 'Owner');
+  const filters = filtersOf(call.params);
+  const found = world.images.snapshots.filter(
+    (snapshot) =>
+      (ids.length === 0 || ids.includes(snapshot.id)) &&
+      ownedBy(world, snapshot.ownerId, owners) &&
+      filters.every((filter) => holds(filter, snapshotFacts(snapshot), snapshot.tags)),
+  );
+  return page(
+    call,
+    'snapshotSet',
+    found.map((snapshot) => snapshotXml(snapshot)),
+  );
+}
+
+function snapshotFacts(snapshot: StoredSnapshot): Readonly<Record<string, string>> {
+  return {
+    ...{ 'snapshot-id': snapshot.id, 'volume-id': snapshot.volumeId, description: snapshot.description },
+    ...{
+      status: snapshotState(snapshot),
+      'owner-id': snapshot.ownerId,
+      encrypted: String(snapshot.encrypted),
+    },
+    ...{ 'volume-size': ROOT_GIB, 'start-time': snapshot.startTime },
+  };
+}
+
+export function snapshotXml(snapshot: StoredSnapshot): XmlObject {
+  return {
+    ...{ snapshotId: snapshot.id, volumeId: snapshot.volumeId, status: snapshotState(snapshot) },
+    ...{ startTime: snapshot.startTime, progress: snapshotState(snapshot) === 'completed' ? '100%' : '50%' },
+    ...{
+      ownerId: snapshot.ownerId,
+      volumeSize: ROOT_GIB,
+      description: snapshot.description,
+      storageTier: 'standard',
+    },
+    encrypted: String(snapshot.encrypted),
+    ...(snapshot.kmsKeyId === undefined ? {} : { kmsKeyId: snapshot.kmsKeyId }),
+    tagSet: tagsXml(snapshot.tags),
+  };
+}

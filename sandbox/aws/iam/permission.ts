@@ -1,0 +1,17 @@
+/** What policies are asked about. */
+import type { Emulator } from '../proxy/emulator.ts';
+
+export type Context = Readonly<Record<string, string | readonly string[]>>;
+
+export interface Need {
+  readonly action: string;
+  readonly resource: string;
+  /** Condition keys of this need alone. */
+  readonly context?: Context;
+}
+
+export interface Account {
+  readonly region: string;
+  readonly accountId: string;
+  readonly emulator: Emulator;
+}

@@ -1,0 +1,104 @@
+/** The front's own endpoint, `/_sandbox/…`: log of calls, inventory, faults, health. For the computer itself only. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { z, ZodError } from 'zod';
+import type { HollowDoor } from '../ec2/hollow.ts';
+import { hostSchema } from '../ec2/hosts.ts';
+import type { CallLog } from './call-log.ts';
+import { faultSchema, type Faults } from './faults.ts';
+import { readAll } from './forwarding.ts';
+import type { InventoryItem } from './inventory.ts';
+import type { Quotas } from './profiles.ts';
+
+export interface ControlParts {
+  readonly log: CallLog;
+  readonly faults: Faults;
+  readonly inventory: () => Promise<InventoryItem[]>;
+  /** Rejects with what is wrong. */
+  readonly health: () => Promise<void>;
+  /** Domains that the root name server delegates, beside the environment's. */
+  readonly registerDomain: (domain: string) => Promise<void>;
+  /** The computer's address in the sandbox's network. */
+  readonly computer: string;
+  /** Pulls the cable of an instance, or puts it back. */
+  readonly setLink: (instanceId: string, up: boolean) => Promise<void>;
+  readonly bootHost: (host: z.output<typeof hostSchema>) => Promise<{ readonly id: string }>;
+  readonly removeHosts: () => Promise<void>;
+  readonly hollow: HollowDoor;
+  /** What the account may have. */
+  readonly quotas: Quotas;
+}
+
+const domainSchema = z.strictObject({ domain: z.string().regex(/^([a-z0-9-]+\.)+[a-z0-9-]+\.?$/) });
+
+const quotasSchema = z
+  .strictObject({ vCpus: z.number(), addresses: z.number(), vpcs: z.number(), routes: z.number() })
+  .partial();
+
+const hollowSchema = z.strictObject({ instanceType: z.string().optional() });
+
+const linksSchema = z.strictObject({ instances: z.array(z.string()), up: z.boolean() });
+
+type Handler = (parts: ControlParts, request: IncomingMessage, url: URL) => unknown;
+
+const HANDLERS: Readonly<Record<string, Handler>> = {
+  'GET /_sandbox/health': async ({ health }) => {
+    await health();
+    return { ok: true };
+  },
+  'GET /_sandbox/calls': ({ log }, _, url) => log.since(Number(url.searchParams.get('since') ?? '0')),
+  'GET /_sandbox/inventory': ({ inventory }) => inventory(),
+  'GET /_sandbox/faults': ({ faults }) => faults.list(),
+  'POST /_sandbox/faults': async ({ faults }, request) => {
+    const body: unknown = JSON.parse((await readAll(request)).toString());
+    const given = z.array(faultSchema).parse(Array.isArray(body) ? body : [body]);
+    return { ids: given.map((fault) => faults.add(fault)) };
+  },
+  'DELETE /_sandbox/faults': ({ faults }) => {
+    faults.clear();
+    return { ok: true };
+  },
+  'POST /_sandbox/quotas': async ({ quotas }, request) => {
+    const body: unknown = JSON.parse((await readAll(request)).toString());
+    return Object.assign(quotas, quotasSchema.parse(body));
+  },
+  'POST /_sandbox/links': async ({ setLink }, request) => {
+    const { instances, up } = linksSchema.parse(JSON.parse((await readAll(request)).toString()));
+    for (const id of instances) await setLink(id, up);
+    return { ok: true };
+  },
+  'POST /_sandbox/hosts': async ({ bootHost }, request) =>
+    bootHost(hostSchema.parse(JSON.parse((await readAll(request)).toString()))),
+  'DELETE /_sandbox/hosts': ({ removeHosts }) => removeHosts().then(() => ({ ok: true })),
+  'POST /_sandbox/hollow': async ({ hollow }, request) => {
+    hollow.choose(hollowSchema.parse(JSON.parse((await readAll(request)).toString())).instanceType);
+    return { ok: true };
+  },
+  'GET /_sandbox/hollow': ({ hollow }) => hollow.running(),
+  'GET /_sandbox/hollow/instance': ({ hollow }, _, url) => hollow.instance(url.searchParams.get('id') ?? ''),
+  'POST /_sandbox/domains': async ({ registerDomain }, request) => {
+    const body: unknown = JSON.parse((await readAll(request)).toString());
+    await registerDomain(domainSchema.parse(body).domain);
+    return { ok: true };
+  },
+};
+
+export async function control(
+  parts: ControlParts,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const reply = (status: number, body: unknown): void => {
+    response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`);
+  };
+  const from = request.socket.remoteAddress?.replace(/^::ffff:/, '') ?? '';
+  if (!from.startsWith('127.') && from !== parts.computer) return reply(403, { error: `Not for ${from}` });
+  const url = new URL(request.url ?? '/', 'http://sandbox');
+  const handler = HANDLERS[`${request.method} ${url.pathname}`];
+  if (handler === undefined) return reply(404, { error: `No ${request.method} ${url.pathname}` });
+  try {
+    reply(200, await handler(parts, request, url));
+  } catch (error) {
+    const bad = error instanceof ZodError || error instanceof SyntaxError;
+    reply(bad ? 400 : 503, { error: error instanceof ZodError ? z.prettifyError(error) : String(error) });
+  }
+}

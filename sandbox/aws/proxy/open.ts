@@ -1,0 +1,165 @@
+/** Puts the front together. */
+import { join } from 'node:path';
+import type { StartBalancer } from '../../balancer/model.ts';
+import type { Machines, MetadataSource } from '../../machines/model.ts';
+import { Mutex } from '../../mutex.ts';
+import type { Network, SandboxAddresses } from '../../network/model.ts';
+import { hollowDoor } from '../ec2/hollow.ts';
+import { bootHost, removeHosts } from '../ec2/hosts.ts';
+import { ImageStore, type StoredImage } from '../ec2/images.ts';
+import { Instances } from '../ec2/instances.ts';
+import { FrontMetadata } from '../ec2/metadata-source.ts';
+import { NatGateways } from '../ec2/nat-gateways.ts';
+import { NetworkMirror } from '../ec2/network-mirror.ts';
+import { Access } from '../iam/access.ts';
+import { Identities } from '../iam/identity.ts';
+import { Route53 } from '../route53/service.ts';
+import { cloudFormation } from '../rules/cloudformation.ts';
+import { requireInstance } from '../rules/describe-instances.ts';
+import { rulesOf } from '../rules/index.ts';
+import { simulations } from '../rules/simulations.ts';
+import { S3Server } from '../s3/server.ts';
+import { BucketSettings } from '../s3/settings.ts';
+import { CallLog } from './call-log.ts';
+import type { Rule } from './call.ts';
+import { control, type ControlParts } from './control.ts';
+import { Emulator } from './emulator.ts';
+import { Faults } from './faults.ts';
+import { takeInventory } from './inventory.ts';
+import type { Profile } from './profiles.ts';
+import { Front } from './server.ts';
+import { StaleReads } from './stale-reads.ts';
+import type { World } from './world.ts';
+import { itemsOf, textOf } from './xml.ts';
+
+export interface FrontOptions {
+  readonly home: string;
+  readonly region: string;
+  readonly accountId: string;
+  readonly addresses: SandboxAddresses;
+  readonly admin: { readonly accessKeyId: string; readonly secretAccessKey: string };
+  readonly motoUrl: string;
+  readonly s3: { readonly url: string; readonly accessKeyId: string; readonly secretAccessKey: string };
+  readonly network: Network;
+  readonly machines: Machines;
+  readonly startBalancer: StartBalancer;
+  readonly profile: Profile;
+  /** Outside of all other rules: what it sees is what clients get. */
+  readonly watch?: Rule;
+  /** Lets the log of calls hold what they asked for. */
+  readonly logsParameters?: boolean;
+}
+
+export interface OpenFront {
+  readonly metadata: MetadataSource;
+  readonly route53: Route53;
+  readonly faults: Faults;
+  readonly world: World;
+  /** Answers the port. */
+  listen(host: string, port: number): Promise<number>;
+  registerSourceImage(name: string, folder: string): StoredImage;
+  /** Told when a domain is to be delegated by the root name server. */
+  onDomain(register: (domain: string) => Promise<void>): void;
+  close(): Promise<void>;
+}
+
+/** Opens the front on an emulator that it empties first. */
+export async function openFront(options: FrontOptions): Promise<OpenFront> {
+  const { region, accountId, home, addresses } = options;
+  const emulator = new Emulator(options.motoUrl, region, accountId);
+  await emulator.reset();
+  const identities = new Identities(accountId, options.admin);
+  const faults = new Faults();
+  const stale = new StaleReads(options.profile.unseenSeconds);
+  const log = new CallLog(join(home, 'log', 'aws-calls.jsonl'), options.logsParameters);
+  const server = new S3Server(options.s3.url, options.s3.accessKeyId, options.s3.secretAccessKey, region);
+  const settings = new BucketSettings(join(home, 's3-settings.json'));
+  const world = makeWorld(options, emulator, identities, (action, params) =>
+    front.read('ec2', action, params),
+  );
+  const access = new Access({ ...world, unseenMs: world.delays.policyMs });
+  const metadata = new FrontMetadata(world);
+  let register = (_domain: string): Promise<void> => Promise.resolve();
+  const controlParts: ControlParts = {
+    ...{ log, faults, computer: addresses.computer, quotas: world.quotas },
+    inventory: () => takeInventory(world, server),
+    health: async () => void (await emulator.ec2('DescribeRegions')),
+    setLink: (id: string, up: boolean) => setLink(world, id, up),
+    bootHost: (host) => bootHost(world, home, host),
+    hollow: hollowDoor(world, metadata),
+    removeHosts: () => removeHosts(world),
+    registerDomain: (domain: string) => register(domain),
+  };
+  const front: Front = new Front({
+    ...{ world, identities, access, faults, stale, log },
+    rules: [
+      options.watch ?? [],
+      simulations(world, access),
+      cloudFormation({ region, credentials: options.admin }),
+      rulesOf(world),
+    ].flat(),
+    s3: { identities, access, faults, server, settings, copyBytes: options.profile.copyBytes },
+    control: (request, response) => control(controlParts, request, response),
+  });
+  await removeDefaultVpcs(emulator);
+  await world.mirror.apply();
+  return {
+    ...{ metadata, route53: world.route53, faults, world },
+    listen: (host, port) => front.listen(host, port),
+    registerSourceImage: (name, folder) => world.images.registerSource(name, folder),
+    onDomain: (listener) => void (register = listener),
+    close: async () => {
+      world.instances.close();
+      await front.close();
+      server.close();
+      await emulator.close();
+      await log.close();
+    },
+  };
+}
+
+function makeWorld(
+  options: FrontOptions,
+  emulator: Emulator,
+  identities: Identities,
+  read: World['read'],
+): World {
+  const { region, accountId, addresses, network, machines, startBalancer } = options;
+  const { profile } = options;
+  const { delays } = profile;
+  const images = new ImageStore(join(options.home, 'images'));
+  const natGateways = new NatGateways();
+  const mirror = new NetworkMirror(
+    emulator,
+    network,
+    (id) => natGateways.stateOf(id),
+    (): Instances['all'] => instances.all,
+  );
+  const ec2Lock = new Mutex();
+  const { haltSeconds } = delays;
+  const instances: Instances = new Instances({ emulator, machines, images, mirror, ec2Lock, haltSeconds });
+  const route53 = new Route53(addresses, delays.changeMs);
+  return {
+    ...{ profile, delays, quotas: { ...profile.quotas } },
+    ...{ region, accountId, addresses, emulator, identities, images, instances, network, machines },
+    ...{ mirror, route53, ec2Lock, natGateways, startBalancer, read },
+  };
+}
+
+async function setLink(world: World, instanceId: string, up: boolean): Promise<void> {
+  const record = requireInstance(world, instanceId);
+  if (!record.isHollow) await world.network.setLink(record.interfaceId, up);
+  record.isCutOff = !up;
+}
+
+/** An account of the sandbox begins empty. */
+async function removeDefaultVpcs(emulator: Emulator): Promise<void> {
+  for (const vpc of itemsOf(await emulator.ec2('DescribeVpcs'), 'vpcSet')) {
+    const VpcId = textOf(vpc, 'vpcId') ?? '';
+    const inVpc = { 'Filter.1.Name': 'vpc-id', 'Filter.1.Value.1': VpcId };
+    for (const subnet of itemsOf(await emulator.ec2('DescribeSubnets', inVpc), 'subnetSet')) {
+      await emulator.ec2('DeleteSubnet', { SubnetId: textOf(subnet, 'subnetId') ?? '' });
+    }
+    await emulator.ec2('DeleteVpc', { VpcId });
+  }
+}

@@ -1,0 +1,43 @@
+import type { Kind } from '../../domain/resources/index.ts';
+import { nodeStep } from '../../domain/zone/steps/machine-steps.ts';
+import type { ManifestEntry } from '../../domain/zone/state/manifest.ts';
+import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
+import { failLeftover } from '../runtime/ending.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { unwind } from '../runtime/undo.ts';
+import { undoOfPart } from '../manifest/resources.ts';
+
+const LAYERS: Partial<Record<Kind, number>> = { instance: 3, host: 3, node: 2, 'elastic-ip': 0 };
+
+/** The machine first: what runs could register again. Then its node, then what led to it. */
+export async function unmake(
+  operation: Operation,
+  plan: RemovePlan,
+  parts: readonly ManifestEntry[],
+): Promise<void> {
+  const { zone } = plan;
+  const entries = [...parts, ...nodeEntry(plan, parts)].map((part) =>
+    undoOfPart(part, LAYERS[part.kind] ?? 1, zone),
+  );
+  const stuck = await unwind(entries, operation);
+  if (stuck.length > 0) throw failLeftover(operation, stuck, []);
+}
+
+/** The Node object of a machine that the zone was created with, which its manifest does not list. */
+function nodeEntry(
+  { machine, node, instanceId }: RemovePlan,
+  parts: readonly ManifestEntry[],
+): ManifestEntry[] {
+  const [first] = parts;
+  const step = nodeStep(machine);
+  if (node === undefined || first === undefined || parts.some((part) => part.step === step)) return [];
+  return [
+    {
+      step,
+      kind: 'node',
+      owner: { ...first.owner, step },
+      plan: { node, instanceId },
+      ref: { id: instanceId },
+    },
+  ];
+}

@@ -1,0 +1,188 @@
+import { ApplicationFailure, isCancellation, log, TemporalFailure, workflowInfo } from '@temporalio/workflow';
+import type { SweepScope } from '../../activities/cloud/aws/found.ts';
+import { pagesOf } from '../../domain/store/operation-text.ts';
+import { reasonOf, remarked } from '../../domain/failures/failure.ts';
+import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { scheduleAct, type ActInput } from './activities.ts';
+import { ABORTED, whyAborted } from './controls.ts';
+import { failureType, KEEP } from './failure-types.ts';
+import { writeText } from './stored-text.ts';
+import type { Operation } from './operation.ts';
+import { takeBackParts } from './child-operations.ts';
+import type { Stuck } from './questions.ts';
+import { WRITE } from './retries.ts';
+import { sweep, unwindOrAsk, type UndoEntry } from './undo.ts';
+
+/** Removes what is temporary and writes the record. What cannot be removed fails the operation; the rest stays. */
+export async function succeed<R>(operation: Operation, result: R): Promise<R> {
+  const { account, undos } = operation;
+  const temporary = undos.entries.filter((entry) => entry.temporary);
+  let stuck: readonly Stuck[] = [];
+  let left: string[] = [];
+  if (temporary.length > 0) {
+    account.undoing('removing what is temporary');
+    stuck = await unwindOrAsk(temporary, operation);
+    const kinds = kindsOf(operation);
+    left = await sweep(
+      scopeOf(operation),
+      { kept: keptIds(operation, temporary), undos: temporary, kinds },
+      operation,
+    );
+  }
+  const clean = stuck.length + left.length === 0;
+  account.end(clean ? 'done' : 'failed');
+  await writeRecord(operation, {
+    outcome: 'done',
+    result,
+    ...(clean ? {} : { left: [...namesOf(stuck), ...left] }),
+  });
+  if (!clean) throw failLeftover(operation, stuck, left);
+  return result;
+}
+
+/** What an operation can have made: a zone's is looked for in the zone's part of the store only. */
+const scopeOf = ({ id, input: { zone } }: Operation): SweepScope => ({
+  operation: id,
+  ...(zone === undefined ? {} : { zone }),
+});
+
+/** Kinds that a sweep can find; what was made inside a zone bears no tags. */
+const kindsOf = ({ undos }: Operation): Kind[] =>
+  [...new Set(undos.entries.map(({ kind }) => kind))].filter(
+    (kind) => !(ZONE_KINDS as readonly Kind[]).includes(kind),
+  );
+
+/** Ids of what shall stay: everything made that is not to be undone, and what is others'. */
+function keptIds({ account, undos }: Operation, undone: readonly UndoEntry[]): ReadonlySet<string> {
+  const gone = new Set(undone.map(({ input }) => input.owner.step));
+  const made = account.progress().steps.flatMap(({ step, made: id }) => (gone.has(step) ? [] : (id ?? [])));
+  return new Set([...undos.others, ...made]);
+}
+
+/** Ends a failed or aborted operation; returns what its caller shall see. */
+export async function fail(operation: Operation, error: TemporalFailure): Promise<TemporalFailure> {
+  const { account, undos } = operation;
+  const kept = error instanceof ApplicationFailure && error.type === KEEP;
+  const outcome = kept ? 'kept' : isCancellation(error) ? 'aborted' : 'rolled back';
+  operation.end(error);
+  account.undoing(outcome === 'aborted' ? ABORTED : 'undoing what was done');
+  await undos.plansEnded();
+  const entries = kept ? undos.entries.filter((entry) => entry.temporary) : undos.entries;
+  const stuck = [...(await unwindOrAsk(entries, operation)), ...(kept ? [] : await takeBackParts(operation))];
+  const kinds = kindsOf(operation);
+  const undone = entries.map(({ input }) => input.owner.step);
+  const of = undos.areSummedUp ? undone : undefined;
+  const left =
+    kept || kinds.length === 0
+      ? []
+      : await sweep(
+          scopeOf(operation),
+          { kept: keptIds(operation, entries), undos: entries, kinds, of },
+          operation,
+        );
+  account.end(outcome === 'aborted' ? outcome : 'failed');
+  for (const follow of operation.follows)
+    await followed(() => follow({ kept, undone, stuck: namesOf(stuck) }));
+  const end = { outcome, error: reasonOf(error), stays: undos.stays, left: [...namesOf(stuck), ...left] };
+  await followed(() => writeRecord(operation, end));
+  if (stuck.length + left.length > 0) return failLeftover(operation, stuck, left, error);
+  if (outcome === 'aborted') {
+    return ApplicationFailure.create({
+      type: 'Aborted',
+      nonRetryable: true,
+      message: `Aborted; ${whatBecame(operation, kept)}${whyAborted(operation.account)}`,
+      cause: error,
+    });
+  }
+  const inner = failureType(error);
+  return ApplicationFailure.create({
+    type: inner,
+    nonRetryable: true,
+    message: remarked(reasonOf(error), whatBecame(operation, kept)),
+    cause: error,
+  });
+}
+
+/** Why an operation failed is worth more than why that cannot be written down; and one account is kept without another. */
+async function followed(follow: () => Promise<void>): Promise<void> {
+  try {
+    await follow();
+  } catch (error) {
+    if (!(error instanceof TemporalFailure)) throw error;
+    log.error('Cannot keep account of a failed operation', { error });
+  }
+}
+
+/** What became of what was made, as a person reads it. */
+function whatBecame({ account, undos }: Operation, kept: boolean): string {
+  const { stays, entries } = undos;
+  if (account.noReturn !== undefined)
+    return `it cannot be undone: ${account.noReturn}; run it again to finish it`;
+  if (kept) return 'what was made is kept';
+  if (stays.length > 0) {
+    const since = entries.length > 0 ? '; what was begun after that was undone' : '';
+    return `${stays.join(', ')}, and that stays${since}`;
+  }
+  return entries.length + account.progress().steps.length === 0
+    ? 'nothing was made'
+    : 'everything was undone';
+}
+
+const namesOf = (stuck: readonly Stuck[]): string[] => stuck.map(({ step }) => step);
+
+/** The failure that says what is still there. */
+export function failLeftover(
+  operation: Operation,
+  stuck: readonly Stuck[],
+  left: readonly string[],
+  cause?: Error,
+) {
+  const parts = [
+    stuck.length > 0 ? `cannot undo ${stuck.map(({ step }) => `"${step}"`).join(', ')}` : '',
+    left.length > 0 ? `still there: ${left.join(', ')}` : '',
+  ].filter((part) => part !== '');
+  return ApplicationFailure.create({
+    type: 'Leftover',
+    nonRetryable: true,
+    message: `Cannot clean up after "${operation.id}": ${parts.join('; ')}`,
+    details: [{ stuck: namesOf(stuck), left }],
+    ...(cause ? { cause } : {}),
+  });
+}
+
+/** The record outlives the history: written once, to the zone store, also where nobody approved anything. */
+async function writeRecord(operation: Operation, end: Readonly<Record<string, unknown>>): Promise<void> {
+  const { account, input } = operation;
+  const { workflowType, workflowId } = workflowInfo();
+  const { steps, startedAt } = account.progress();
+  // Steps grow with the zone; no payload does.
+  const text = JSON.stringify(steps);
+  const isLong = pagesOf(text).length > 1;
+  const content = {
+    operation: operation.id,
+    workflowId,
+    type: workflowType,
+    input: { ...input, earlier: undefined },
+    startedAt,
+    endedAt: new Date().toISOString(),
+    decisions: account.decisions,
+    ...(isLong ? {} : { steps }),
+    ...end,
+  };
+  const { id } = operation;
+  try {
+    const write = (page: ActInput<'page.write'>, summary: string) =>
+      scheduleAct('page.write', page, operation, { ...WRITE, summary });
+    const stepPages = isLong ? await writeText({ operation: id, of: 'steps' }, text, write) : 0;
+    const record = { operation: id, content, stepPages };
+    await scheduleAct('record.write', record, operation, { ...WRITE, summary: 'writing the record' });
+  } catch (error) {
+    if (!(error instanceof TemporalFailure)) throw error;
+    throw ApplicationFailure.create({
+      type: failureType(error),
+      nonRetryable: true,
+      message: `Cannot write the record of "${operation.id}": ${reasonOf(error)}`,
+      cause: error,
+    });
+  }
+}

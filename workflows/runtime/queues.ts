@@ -1,0 +1,25 @@
+import { ApplicationFailure, type ActivityOptions } from '@temporalio/workflow';
+import { QUEUES, zoneQueue } from '../../domain/queues.ts';
+import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
+import { PKI_KINDS, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
+import { markdownSummary } from '../../domain/text/markdown.ts';
+
+/** The task queue that hosts a kind's activities. */
+export function queueOf(kind: Kind, zone: string | undefined): string {
+  if ((PKI_KINDS as readonly Kind[]).includes(kind)) return QUEUES.pki;
+  if (!(ZONE_KINDS as readonly Kind[]).includes(kind)) return QUEUES.aws;
+  if (zone === undefined)
+    throw ApplicationFailure.nonRetryable(`Cannot place "${kind}": it needs a zone`, 'InvalidInput');
+  return zoneQueue(zone);
+}
+
+/** Options of an activity on this queue. A border that lacks an activity will still lack it later, so that is not retried. */
+export function onQueue(taskQueue: string, given: ActivityOptions): ActivityOptions {
+  const options = given.summary === undefined ? given : { ...given, summary: markdownSummary(given.summary) };
+  if (!taskQueue.startsWith(zoneQueue(''))) return { ...options, taskQueue };
+  return {
+    ...options,
+    taskQueue,
+    retry: { ...options.retry, nonRetryableErrorTypes: [UNREGISTERED_ACTIVITY] },
+  };
+}

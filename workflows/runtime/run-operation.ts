@@ -1,0 +1,147 @@
+import {
+  ApplicationFailure,
+  CancellationScope,
+  CancelledFailure,
+  TemporalFailure,
+  isCancellation,
+  log,
+  patched,
+  workflowInfo,
+} from '@temporalio/workflow';
+import type { z } from 'zod';
+import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
+import { inputLimitIssue } from '../../domain/input/limits.ts';
+import { currentInput, inputNotes } from '../../domain/operations/deprecated-inputs.ts';
+import {
+  isSchedule,
+  isWatch,
+  type InputSchema,
+  type OperationInput,
+  type OperationRow,
+} from '../../domain/operations/row.ts';
+import { parse } from '../../domain/input/parse.ts';
+import { Account } from './status.ts';
+import { makeAdmission } from './admission.ts';
+import { askFirst } from './approval.ts';
+import { ABORTED, installControls } from './controls.ts';
+import { fail, succeed } from './ending.ts';
+import { Operation } from './operation.ts';
+import { recall } from './continue-as-new.ts';
+
+/**
+ * Runs an operation: parses its input first, answers explain and the controls, waits for admission to its zone, and
+ * on failure or abort undoes what was registered, proves by a sweep that nothing is left, and writes the record.
+ */
+export async function runOperation<S extends InputSchema, R>(
+  row: OperationRow<S>,
+  raw: unknown,
+  body: (operation: Operation, input: z.output<S>) => Promise<R>,
+): Promise<R> {
+  const input = parseInput(row, raw);
+  const account = new Account(input);
+  const root = new CancellationScope();
+  const operation: Operation = new Operation(row, input, account, () => admission.fence);
+  const admission = makeAdmission(operation);
+  installControls(account, () => root.cancel());
+  root.cancelRequested.catch(() => {
+    // A cancel from the Temporal UI passes by the controls; what has no way back goes on all the same.
+    if (account.noReturn !== undefined) return;
+    operation.end(new CancelledFailure('Aborted'));
+    if (account.phase === 'running') account.undoing(ABORTED);
+  });
+  let result: R;
+  try {
+    result = await root.run(() =>
+      asFailures(async () => {
+        if (input.earlier) await recall(operation, admission, input.earlier);
+        else {
+          await askFirst(operation, () => body(operation, input));
+          await admission.admit();
+        }
+        return body(operation, input);
+      }),
+    );
+    // An abort may come together with the last answer; it was accepted, so it counts where there is anything to undo.
+    if (root.consideredCancelled && !operation.undos.areSettled) throw new CancelledFailure('Aborted');
+  } catch (error) {
+    // A bug in workflow code undoes nothing: the task is retried until fixed code is deployed.
+    if (!(error instanceof TemporalFailure)) throw error;
+    const aborted = root.consideredCancelled && account.noReturn === undefined;
+    const cause = aborted && !isCancellation(error) ? new CancelledFailure('Aborted', [], error) : error;
+    throw await CancellationScope.nonCancellable(async () => {
+      const failure = await fail(operation, cause);
+      await admission.release();
+      return failure;
+    });
+  }
+  return CancellationScope.nonCancellable(async () => {
+    try {
+      const done = await succeed(operation, result);
+      await admission.release();
+      return done;
+    } catch (error) {
+      // A bug holds the zone: what it left half done is nobody else's to work on.
+      if (error instanceof TemporalFailure) await admission.release();
+      throw error;
+    }
+  });
+}
+
+/** What `domain/` refuses (a plan that cannot be made) is a failure of the operation, not a bug of the workflow. */
+async function asFailures<T>(body: () => Promise<T>): Promise<T> {
+  try {
+    return await body();
+  } catch (error) {
+    if (!(error instanceof ZonewrightError)) throw error;
+    throw ApplicationFailure.create({
+      type: error.type,
+      nonRetryable: true,
+      message: error.message,
+      details: [error.details],
+    });
+  }
+}
+
+function parseInput<S extends InputSchema>({ input: schema, startedBy }: OperationRow<S>, raw: unknown) {
+  const { workflowType } = workflowInfo();
+  const what = `the input of ${workflowType}`;
+  // The worker writes these to its log. The SDK drops them during a replay.
+  for (const note of inputNotes(workflowType, raw)) log.warn(`deprecated: ${note}`);
+  try {
+    refuseOversized(raw, what);
+    const input = parse(schema, currentInput(workflowType, raw), what);
+    refuseOthers(input, startedBy, what);
+    refuseInvented(input, what);
+    return input;
+  } catch (error) {
+    if (!(error instanceof InvalidInput)) throw error;
+    throw ApplicationFailure.nonRetryable(error.message, 'InvalidInput', { issues: error.issues });
+  }
+}
+
+/** Patch id. Older runs took input of any size. */
+const INPUT_LIMITS = 'input-limits';
+
+/** Only where input enters: a child or a continued run has its input from a run that was accepted. */
+function refuseOversized(raw: unknown, what: string): void {
+  const { parent, continuedFromExecutionRunId } = workflowInfo();
+  if (parent !== undefined || continuedFromExecutionRunId !== undefined) return;
+  const issue = inputLimitIssue(raw);
+  if (issue !== undefined && patched(INPUT_LIMITS)) throw new InvalidInput(what, [issue]);
+}
+
+/** What an earlier run has left says what is to be undone: nobody else may. */
+function refuseInvented({ earlier }: OperationInput, what: string): void {
+  if (earlier === undefined || workflowInfo().continuedFromExecutionRunId !== undefined) return;
+  throw new InvalidInput(what, [
+    { path: 'earlier', value: earlier, expected: 'nothing: this is the first run' },
+  ]);
+}
+
+/** What only persons may start is started by no schedule and no watch, whoever made that. */
+function refuseOthers({ actor }: OperationInput, startedBy: OperationRow['startedBy'], what: string): void {
+  const refuse = (expected: string) => new InvalidInput(what, [{ path: 'actor', value: actor, expected }]);
+  if (isSchedule(actor) && !startedBy.includes('schedule'))
+    throw refuse('a person: no schedule may start it');
+  if (isWatch(actor) && !startedBy.includes('watch')) throw refuse('a person: no watch may start it');
+}

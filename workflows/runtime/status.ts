@@ -1,0 +1,375 @@
+import {
+  CancellationScope,
+  condition,
+  isCancellation,
+  setCurrentDetails,
+  sleep,
+  upsertMemo,
+  upsertSearchAttributes,
+  workflowInfo,
+} from '@temporalio/workflow';
+import { LONGEST_MS } from '../../domain/durations.ts';
+import {
+  explanationText,
+  pausedBy,
+  type Decision,
+  type Explanation,
+  type Past,
+  type Progress,
+  type Question,
+  type StepView,
+  type Wait,
+} from '../../domain/explain.ts';
+import { markdownSummary } from '../../domain/text/markdown.ts';
+import type { OperationInput } from '../../domain/operations/row.ts';
+import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { hasEnded, type OperationState } from '../../domain/operations/states.ts';
+
+/**
+ * Writes what an operation says about itself where it can be read while no worker answers: memo, current details, search
+ * attributes. Each publication costs history events, so only what has changed is written.
+ */
+class Publication {
+  #text = '';
+  #state: OperationState | undefined;
+
+  /** Written once at the start: what people filter by. */
+  announce({ type, actor, zone }: Pick<Explanation, 'type' | 'actor' | 'zone'>): void {
+    upsertSearchAttributes({
+      [SEARCH_ATTRIBUTES.operation]: [type],
+      [SEARCH_ATTRIBUTES.actor]: [actor],
+      ...(zone === undefined ? {} : { [SEARCH_ATTRIBUTES.zone]: [zone] }),
+    });
+  }
+
+  write(explanation: Explanation): void {
+    // Compared without escaping: which changes write the memo is part of recorded histories.
+    const text = explanationText(explanation, String);
+    if (text === this.#text) return;
+    this.#text = text;
+    setCurrentDetails(explanationText(explanation));
+    upsertMemo({ explain: explanation });
+    if (explanation.state === this.#state) return;
+    this.#state = explanation.state;
+    upsertSearchAttributes({ [SEARCH_ATTRIBUTES.state]: [explanation.state] });
+  }
+}
+
+const nowInStepLog = (): string => new Date().toISOString();
+
+/** How far each step is, as a person follows it. */
+class StepLog {
+  readonly #steps = new Map<string, StepView>();
+
+  get views(): readonly StepView[] {
+    return [...this.#steps.values()];
+  }
+
+  recall(steps: readonly StepView[]): void {
+    for (const view of steps) this.#steps.set(view.step, view);
+  }
+
+  /** One step stands for all that there are. */
+  sumUp(summary: string): void {
+    const { startedAt = nowInStepLog() } = this.views[0] ?? {};
+    this.#steps.clear();
+    this.note('so far', { state: 'done', summary, startedAt });
+  }
+
+  note(step: string, change: Partial<StepView> & Pick<StepView, 'state'>): void {
+    const known: StepView = this.#steps.get(step) ?? { step, summary: step, state: 'waiting' };
+    // Once a step runs again, how it ended before is history.
+    const { endedAt: _endedAt, error: _error, ...fresh } = known;
+    const before: Partial<StepView> = change.state === 'running' || change.state === 'done' ? fresh : known;
+    this.#steps.set(step, { step, summary: known.summary, ...before, ...timesOf(change, before), ...change });
+  }
+}
+
+function timesOf({ state }: Pick<StepView, 'state'>, { startedAt }: Partial<StepView>): Partial<StepView> {
+  if (state === 'waiting') return {};
+  return state === 'running' || state === 'undoing'
+    ? { startedAt: startedAt ?? nowInStepLog() }
+    : { endedAt: nowInStepLog() };
+}
+
+export interface WaitNote extends Omit<Wait, 'since'> {
+  /** After this long people are told: state `blocked`. */
+  readonly progressMs?: number | undefined;
+}
+
+/** What an operation waits for at this moment, and whether any of it takes longer than it should. */
+export class Waits {
+  readonly #open = new Set<Wait>();
+  readonly #changed: () => void;
+  #late = 0;
+
+  constructor(changed: () => void) {
+    this.#changed = changed;
+  }
+
+  get open(): readonly Wait[] {
+    return [...this.#open];
+  }
+  get areLate(): boolean {
+    return this.#late > 0;
+  }
+
+  /** Notes a wait while `body` runs; `change` says in other words what is waited for. */
+  async during<T>(
+    { progressMs, ...wait }: WaitNote,
+    body: (change: (what: string) => void) => Promise<T>,
+  ): Promise<T> {
+    let noted = { since: new Date().toISOString(), ...wait };
+    const note = (what: string) => {
+      this.#open.delete(noted);
+      noted = { ...noted, what };
+      this.#open.add(noted);
+      this.#changed();
+    };
+    note(wait.what);
+    try {
+      return await (progressMs === undefined
+        ? body(note)
+        : this.expecting(progressMs, wait.what, () => body(note)));
+    } finally {
+      this.#open.delete(noted);
+      this.#changed();
+    }
+  }
+
+  /** Runs `body`; when it takes longer than `progressMs`, people are told until it ends. */
+  async expecting<T>(progressMs: number, what: string, body: () => Promise<T>): Promise<T> {
+    const clock = new CancellationScope();
+    let isLate = false;
+    const alarm = clock.run(async () => {
+      await sleep(Math.min(progressMs, LONGEST_MS), {
+        summary: markdownSummary(`progress deadline of: ${what}`),
+      });
+      isLate = true;
+      this.#late += 1;
+      this.#changed();
+    });
+    alarm.catch((error: unknown) => {
+      if (!isCancellation(error)) throw error;
+    });
+    try {
+      return await body();
+    } finally {
+      if (isLate) this.#late -= 1;
+      clock.cancel();
+    }
+  }
+}
+
+const now = (): string => new Date().toISOString();
+
+/** What an operation can say about itself at any moment, and what was said to it. */
+export class Account {
+  readonly #input: OperationInput & { readonly zone?: string | undefined };
+  readonly #startedAt: string;
+  readonly #steps = new StepLog();
+  readonly #waits = new Waits(() => this.#publish());
+  readonly #publication = new Publication();
+  readonly #decisions: Decision[] = [];
+  #phase: Phase = 'running';
+  #undoing = '';
+  #paused: Explanation['paused'];
+  #question: Question | undefined;
+  #questions = 0;
+  #noReturn: string | undefined;
+  #isStale = false;
+
+  constructor(input: OperationInput & { readonly zone?: string | undefined }) {
+    this.#input = input;
+    this.#startedAt = input.earlier?.startedAt ?? now();
+    this.#publication.announce(this.#identity());
+    void CancellationScope.nonCancellable(() => this.#publishChanges());
+  }
+
+  get phase(): Phase {
+    return this.#phase;
+  }
+  get paused(): Explanation['paused'] {
+    return this.#paused;
+  }
+  get question(): Question | undefined {
+    return this.#question;
+  }
+  get decisions(): readonly Decision[] {
+    return this.#decisions;
+  }
+  /** Why there is no way back; absent as long as an abort undoes everything. */
+  get noReturn(): string | undefined {
+    return this.#noReturn;
+  }
+
+  readonly step = (step: string, change: Partial<StepView> & Pick<StepView, 'state'>): void =>
+    this.#steps.note(step, change);
+  readonly sumUp: StepLog['sumUp'] = (summary) => this.#steps.sumUp(summary);
+  readonly during: Waits['during'] = (wait, body) => this.#waits.during(wait, body);
+  readonly expecting: Waits['expecting'] = (progressMs, what, body) =>
+    this.#waits.expecting(progressMs, what, body);
+
+  pause(paused: NonNullable<Explanation['paused']>): void {
+    this.#paused = paused;
+    this.#publish();
+  }
+
+  resume(): void {
+    this.#paused = undefined;
+    this.#publish();
+  }
+
+  /** From now on an abort is refused for this reason; without one it is taken again. */
+  pastReturn(reason: string | undefined): void {
+    this.#noReturn = reason;
+    this.#publish();
+  }
+
+  /** Opens a question; there is one at a time. */
+  open(question: Question): void {
+    this.#question = question;
+    this.#publish();
+  }
+
+  /** Closes a question, whether or not somebody has answered it. */
+  close(question: Question): void {
+    if (this.#question === question) this.#question = undefined;
+    this.#publish();
+  }
+
+  /** Notes who has decided what. A second answer finds no question, also one that arrives together with the first. */
+  decided({
+    actorName,
+    ...decision
+  }: Omit<Decision, 'at' | 'actorName'> & { actorName: string | undefined }) {
+    this.#decisions.push({ ...decision, ...(actorName === undefined ? {} : { actorName }), at: now() });
+    if (this.#question?.id === decision.question) this.#question = undefined;
+  }
+
+  /** Id of the next question about a failure: never used twice, so that a late answer meets no later question. */
+  nextQuestionId(): string {
+    return `failure-${++this.#questions}`;
+  }
+
+  get past(): Past {
+    return { steps: this.#steps.views, decisions: this.#decisions, questions: this.#questions };
+  }
+
+  /** Goes on with the account of an earlier run; what was said to this one already comes after it. */
+  recall({ steps, decisions, questions }: Past): void {
+    this.#steps.recall(steps);
+    this.#decisions.unshift(...decisions);
+    this.#questions = questions;
+    this.#publish();
+  }
+
+  /** From now on it only undoes; `headline` says what. */
+  undoing(headline: string): void {
+    this.#phase = 'undoing';
+    this.#undoing = headline;
+    this.#paused = undefined;
+    this.#publish();
+  }
+
+  end(phase: 'done' | 'failed' | 'aborted'): void {
+    this.#phase = phase;
+    this.#publish();
+  }
+
+  explain(): Explanation {
+    const situation = this.#situation();
+    const { waits, question, paused, noReturn } = situation;
+    return {
+      ...this.#identity(),
+      startedAt: this.#startedAt,
+      state: stateOf(situation),
+      headline: headlineOf(situation),
+      waits,
+      ...(question ? { question } : {}),
+      ...(paused ? { paused } : {}),
+      ...(noReturn === undefined ? {} : { noReturn }),
+      youCan: youCan(situation),
+      decisions: this.#decisions,
+    };
+  }
+
+  progress(): Progress {
+    return { state: stateOf(this.#situation()), startedAt: this.#startedAt, steps: this.#steps.views };
+  }
+
+  #situation(): Situation {
+    return {
+      phase: this.#phase,
+      undoing: this.#undoing,
+      waits: this.#waits.open,
+      isLate: this.#waits.areLate,
+      question: this.#question,
+      paused: this.#paused,
+      noReturn: this.#noReturn,
+    };
+  }
+
+  #identity() {
+    const { workflowId: operation, workflowType: type } = workflowInfo();
+    const { actor, actorName, reason, zone } = this.#input;
+    return {
+      ...{ operation, type, actor, reason },
+      ...(actorName === undefined ? {} : { actorName }),
+      ...(zone === undefined ? {} : { zone }),
+    };
+  }
+
+  #publish(): void {
+    this.#isStale = true;
+  }
+
+  /** A change is written once all that happens at the same moment has happened: a wait that follows another is one. */
+  async #publishChanges(): Promise<void> {
+    for (;;) {
+      this.#publication.write(this.explain());
+      this.#isStale = false;
+      await condition(() => this.#isStale);
+    }
+  }
+}
+
+/** Where an operation is on its way: at work, taking back what it did, or at its end. */
+export type Phase = 'running' | 'undoing' | 'done' | 'failed' | 'aborted';
+
+export interface Situation {
+  readonly phase: Phase;
+  readonly question: Explanation['question'];
+  readonly paused: Explanation['paused'];
+  readonly noReturn: Explanation['noReturn'];
+  /** What is being undone, and why. */
+  readonly undoing: string;
+  readonly waits: readonly Wait[];
+  /** True when something takes longer than it should. */
+  readonly isLate: boolean;
+}
+
+function stateOf({ phase, question, paused, waits, isLate }: Situation): OperationState {
+  if (hasEnded(phase)) return phase;
+  if (question !== undefined || isLate) return 'blocked';
+  if (phase === 'undoing') return phase;
+  return paused !== undefined || waits.length > 0 ? 'waiting' : 'running';
+}
+
+function headlineOf({ phase, question, paused, waits, undoing }: Situation): string {
+  if (question) return `asks: ${question.text}`;
+  if (paused) return `paused by ${pausedBy(paused)}`;
+  if (phase === 'undoing') return undoing;
+  if (waits.length > 0) return `waits for ${waits.map((wait) => wait.what).join(', ')}`;
+  return phase === 'running' ? 'at work' : phase;
+}
+
+/** While it undoes there is nothing to pause or abort, but there may be something to decide. */
+function youCan({ phase, question, paused, noReturn }: Situation): string[] {
+  if (hasEnded(phase)) return [];
+  const decide = question?.choices.map((choice) => `decide ${choice}`) ?? [];
+  if (phase === 'undoing') return decide;
+  const abort = noReturn === undefined ? ['abort'] : [];
+  if (question) return [...decide, ...abort];
+  return [paused ? 'resume' : 'pause', ...abort];
+}

@@ -1,0 +1,59 @@
+/**
+ * Brings a zone of an earlier release forward. Each step stays once it is done, and running the operation again finishes the rest.
+ *
+ * 1. Create the missing certificate authorities. Undone if that fails.
+ * 2. Rewrite the zone's schedules.
+ * 3. Record the new image and the address of Temporal in the manifest, and update the security groups.
+ * 4. Replace the borders, one at a time.
+ * 5. Install cluster DNS through a new border.
+ */
+import { operations } from '../../domain/operations.ts';
+import { approve } from '../runtime/approval.ts';
+import { planned } from '../runtime/plan.ts';
+import { runOperation } from '../runtime/run-operation.ts';
+import { applyPlan } from '../runtime/steps.ts';
+import { amendPart, zoneParts } from '../manifest/manifest.ts';
+import { registerBorder } from '../node/border.ts';
+import { lookAtMachine } from '../node/remove-machine.ts';
+import { replaceInSlot } from '../node/replace-in-slot.ts';
+
+export interface MigrateZoneResult {
+  readonly zone: string;
+  /** Steps of the certificate authorities that were created: `pki/ssh-hosts`. */
+  readonly authorities: readonly string[];
+  readonly schedules: readonly string[];
+  /** Borders that have a new machine. */
+  readonly borders: readonly string[];
+}
+
+export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
+  runOperation(operations.MigrateZone, raw, async (operation, input) => {
+    const { zone, imageId, temporal, schedules } = input;
+    const plan = await planned(operation, 'MigrateZone', input);
+    await approve(operation, plan.hash, `migrate ${plan.domain}`);
+    const manifest = zoneParts(operation, input, plan.authorities);
+    await manifest.hold();
+    await applyPlan(operation, plan.authorities, { ledger: manifest });
+    await operation.pastReturn('the zone has the settings of this release', async () => {
+      await manifest.written();
+      for (const id of schedules) await operation.act('schedule.migrate', { id }, `rewriting schedule ${id}`);
+      await manifest.migrate({ imageId, temporal });
+      for (const rules of plan.rules)
+        await amendPart(operation, manifest, rules, `updating security group ${rules.owner.role}`);
+      for (const entry of plan.register) await registerBorder(operation, manifest, input, entry);
+    });
+    for (const border of plan.borders)
+      await replaceInSlot(operation, input, border, await lookAtMachine(operation, input, border.remove));
+    const { bootstrap } = plan;
+    if (bootstrap !== undefined)
+      await operation.pastReturn('cluster DNS is installed', async () => {
+        await operation.act('cluster.bootstrap', bootstrap, 'installing cluster DNS', zone);
+        await manifest.migrate({ imageId, temporal, bootstrapped: true });
+      });
+    return {
+      zone,
+      authorities: plan.authorities.map(({ step }) => step),
+      schedules,
+      borders: plan.borders.map(({ remove }) => remove.machine),
+    };
+  });
