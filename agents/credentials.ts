@@ -35,7 +35,11 @@ await untilStopped(async (signal) => {
     if (text !== undefined) files.write({ path: authorityProfile('services', domain).path, text });
   }
   const credentials = new ServiceCredentials({
-    ...{ files, store, pods, domain, host },
+    files,
+    store,
+    pods,
+    domain,
+    host,
     endpoints: cluster.discovery.endpoints,
   });
   const secrets = new ServiceSecrets({ files, store, pods });

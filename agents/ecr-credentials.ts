@@ -37,7 +37,11 @@ async function tokenFor({ region, suffix }: EcrRegistry): Promise<string> {
   const { credentials } = new STSClient({ region }).config;
   const signer = new SignatureV4({ service: 'ecr', region, credentials, sha256: Sha256 });
   const { method, headers, body } = await signer.sign({
-    ...{ method: 'POST', protocol: url.protocol, hostname: url.hostname, path: '/', body: '{}' },
+    method: 'POST',
+    protocol: url.protocol,
+    hostname: url.hostname,
+    path: '/',
+    body: '{}',
     headers: {
       host: url.host,
       'content-type': 'application/x-amz-json-1.1',

@@ -34,7 +34,11 @@ await untilStopped(async (signal) => {
   const authority = await store.get(servicesAuthorityKey({ facts: { storePrefix }, zone }));
   if (authority !== undefined) installed.writeAuthority(authority);
   const certificates = runPublicCertificates({
-    ...{ signal, instanceId, installed, domain, publicDomain: https.domain ?? domain },
+    signal,
+    instanceId,
+    installed,
+    domain,
+    publicDomain: https.domain ?? domain,
     challenge: https.challenge,
     open: () => openDiscovery(discoveryAccess(config, 'discovery-router'), routerKey(instanceId)),
     store: {

@@ -32,13 +32,16 @@ interface Kind {
 }
 
 export const DEPLOYMENT: Kind = {
-  ...{ kind: 'Deployment', apiVersion: 'apps/v1', strategy: () => ({}) },
+  kind: 'Deployment',
+  apiVersion: 'apps/v1',
+  strategy: () => ({}),
   isDone: ({ updatedReplicas, replicas, availableReplicas }, all) =>
     [updatedReplicas, replicas, availableReplicas].every((one) => one === all),
 };
 
 export const ROLLOUT: Kind = {
-  ...{ kind: 'Rollout', apiVersion: `${ARGO}/v1alpha1` },
+  kind: 'Rollout',
+  apiVersion: `${ARGO}/v1alpha1`,
   strategy: (activeService) => ({ strategy: { blueGreen: { activeService } } }),
   isDone: ({ phase }) => phase === 'Healthy',
 };
@@ -61,15 +64,21 @@ export class KubernetesUpdates {
     const updates = new KubernetesUpdates(zone.access.kubernetes);
     const kubeconfig = `--kubeconfig=${zone.kubeconfig}`;
     await zone.run('kube-proxy', [
-      ...[kubeconfig, `--hostname-override=${nodeOf('a')}`, '--proxy-mode=nftables'],
-      ...['--conntrack-max-per-core=0', `--metrics-bind-address=127.0.0.1:${await freePort()}`],
+      kubeconfig,
+      `--hostname-override=${nodeOf('a')}`,
+      '--proxy-mode=nftables',
+      '--conntrack-max-per-core=0',
+      `--metrics-bind-address=127.0.0.1:${await freePort()}`,
       `--healthz-bind-address=127.0.0.1:${await freePort()}`,
     ]);
     if (!kinds.includes(ROLLOUT)) return updates;
     for (const [plural, kind] of Object.entries(ARGO_KINDS)) await updates.#define(plural, kind);
     await zone.run('argo-rollouts', [
-      ...[kubeconfig, '--leader-elect=false', '--loglevel=error'],
-      ...[`--healthzPort=${await freePort()}`, `--metricsport=${await freePort()}`],
+      kubeconfig,
+      '--leader-elect=false',
+      '--loglevel=error',
+      `--healthzPort=${await freePort()}`,
+      `--metricsport=${await freePort()}`,
     ]);
     return updates;
   }
@@ -83,7 +92,9 @@ export class KubernetesUpdates {
       spec: { selector, ports: [{ port: 80, targetPort: PORT }] },
     });
     await this.#ask('POST', pathOf(kind), {
-      ...{ apiVersion: kind.apiVersion, kind: kind.kind, metadata: { name } },
+      apiVersion: kind.apiVersion,
+      kind: kind.kind,
+      metadata: { name },
       spec: { replicas, selector: { matchLabels: selector }, ...template(name, 0), ...kind.strategy(name) },
     });
     await this.#done(kind, replicas);
@@ -133,7 +144,9 @@ export class KubernetesUpdates {
     return this.#ask('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
       metadata: { name: `${plural}.${ARGO}` },
       spec: {
-        ...{ group: ARGO, names: { plural, kind }, versions: [{ ...version, subresources: { status: {} } }] },
+        group: ARGO,
+        names: { plural, kind },
+        versions: [{ ...version, subresources: { status: {} } }],
         scope: kind.startsWith('Cluster') ? 'Cluster' : 'Namespaced',
       },
     });
@@ -142,7 +155,9 @@ export class KubernetesUpdates {
   async #ask(method: string, path: string, body?: object): Promise<unknown> {
     const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
     const answer = await fetch(new URL(path, this.#access.server), {
-      ...{ method, dispatcher: connectionsTo(this.#access), headers: { 'content-type': type } },
+      method,
+      dispatcher: connectionsTo(this.#access),
+      headers: { 'content-type': type },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });
     if (!answer.ok) throw new Error(`Cannot ${method} ${path}: ${answer.status} ${await answer.text()}`);

@@ -49,12 +49,17 @@ export async function makeGround(ec2: EC2Client, { sourceImageName }: SandboxSta
 export async function runInstance(ec2: EC2Client, ground: Ground, userData: string): Promise<string> {
   const { Instances } = await ec2.send(
     new RunInstancesCommand({
-      ...{ ImageId: ground.imageId, InstanceType: 't3.medium', MinCount: 1, MaxCount: 1 },
+      ImageId: ground.imageId,
+      InstanceType: 't3.medium',
+      MinCount: 1,
+      MaxCount: 1,
       UserData: Buffer.from(userData).toString('base64'),
       NetworkInterfaces: [
         {
-          ...{ DeviceIndex: 0, AssociatePublicIpAddress: true },
-          ...{ SubnetId: ground.subnetId, Groups: [ground.securityGroupId] },
+          DeviceIndex: 0,
+          AssociatePublicIpAddress: true,
+          SubnetId: ground.subnetId,
+          Groups: [ground.securityGroupId],
         },
       ],
     }),

@@ -103,7 +103,8 @@ export function addOperation(
   baseline?: string,
 ): void {
   figures.add('whole operation', operation.seconds, {
-    ...{ unit: 's', group },
+    unit: 's',
+    group,
     ...(baseline === undefined ? {} : { baseline }),
   });
   for (const [name, matches] of stages) {

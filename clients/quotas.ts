@@ -69,7 +69,8 @@ const issuesOf = (uses: readonly QuotaUse[]): InputIssue[] =>
   uses
     .filter(({ used, needed, most }) => used + needed > most)
     .map(({ what, quotaCode, used, needed, most }) => ({
-      ...{ path: `quota of ${what}`, value: most },
+      path: `quota of ${what}`,
+      value: most,
       expected: `${used + needed}, since ${used} are in use: ask for more in Service Quotas (${quotaCode}), or remove what is no longer needed`,
     }));
 

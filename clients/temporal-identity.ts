@@ -67,7 +67,10 @@ function daysLeft(address: string, name: string, ca: string | undefined, timeout
   const port = Number(address.slice(address.lastIndexOf(':') + 1));
   return new Promise((resolve, reject) => {
     const socket: TLSSocket = connect({
-      ...{ host: hostOf(address), port, ALPNProtocols: ['h2'], timeout },
+      host: hostOf(address),
+      port,
+      ALPNProtocols: ['h2'],
+      timeout,
       ...(ca === undefined ? {} : { ca }),
       // An address is no name to ask for; the certificate is for one all the same.
       ...(/^[\d.]+$|:/.test(name) ? {} : { servername: name }),

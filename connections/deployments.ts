@@ -78,7 +78,10 @@ export async function makeCurrent(client: Client, version: string, seen: Uint8Ar
   const { namespace, connection: _, ...options } = client.options;
   try {
     await client.workflowService.setWorkerDeploymentCurrentVersion({
-      ...{ namespace, deploymentName: DEPLOYMENT, buildId: version, conflictToken: seen },
+      namespace,
+      deploymentName: DEPLOYMENT,
+      buildId: version,
+      conflictToken: seen,
       identity: options.identity,
     });
     return true;

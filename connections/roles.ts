@@ -38,8 +38,10 @@ async function openSession(own: Connection, RoleArn: string) {
     if (!AccessKeyId || !SecretAccessKey || !SessionToken || !Expiration)
       throw new Error(`STS gave no whole credentials of "${RoleArn}"`);
     return {
-      ...{ accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey },
-      ...{ sessionToken: SessionToken, expiration: Expiration },
+      accessKeyId: AccessKeyId,
+      secretAccessKey: SecretAccessKey,
+      sessionToken: SessionToken,
+      expiration: Expiration,
     };
   } finally {
     sts.destroy();

@@ -43,13 +43,19 @@ async function ask(
 ): Promise<number> {
   const url = new URL(endpoint ?? `https://servicequotas.${region}.${serviceSuffix(region)}`);
   const signer = new SignatureV4({
-    ...{ service: 'servicequotas', region, sha256: Sha256 },
+    service: 'servicequotas',
+    region,
+    sha256: Sha256,
     credentials: sts.config.credentials,
   });
   const request = {
-    ...{ method: 'POST', protocol: url.protocol, hostname: url.hostname, path: '/' },
+    method: 'POST',
+    protocol: url.protocol,
+    hostname: url.hostname,
+    path: '/',
     headers: {
-      ...{ host: url.host, 'content-type': 'application/x-amz-json-1.1' },
+      host: url.host,
+      'content-type': 'application/x-amz-json-1.1',
       'x-amz-target': `ServiceQuotasV20190624.${action}`,
     },
     body: JSON.stringify(name),

@@ -76,7 +76,8 @@ export function connectionOptions({
       ? { clientCertPair: { crt: readFileSync(certFile), key: readFileSync(keyFile) } }
       : {};
   return {
-    ...{ address, ...key },
+    address,
+    ...key,
     tls: {
       ...(serverName === undefined ? {} : { serverNameOverride: serverName }),
       serverRootCACertificate: caFile === undefined ? knownAuthorities() : readFileSync(caFile),

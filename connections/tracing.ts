@@ -44,7 +44,9 @@ export async function startTracing(service: string): Promise<() => Promise<void>
     ...(traceExporter && { traceExporter }),
     serviceName: process.env['OTEL_SERVICE_NAME'] ?? service,
     // Metrics and logs are Prometheus' and journald's.
-    ...{ idGenerator: ids, metricReaders: [], logRecordProcessors: [] },
+    idGenerator: ids,
+    metricReaders: [],
+    logRecordProcessors: [],
   });
   sdk.start();
   return () => sdk.shutdown().catch(() => undefined);

@@ -56,7 +56,10 @@ export function monthlyCosts(steps: readonly Part[], region: string, { asOf, reg
   const rounded = [...parts.values()].map((part) => ({ ...part, monthly: cents(part.monthly) }));
   return {
     monthly: rounded.length === 0 && unpriced.size > 0 ? null : sumOf(rounded),
-    ...{ region, asOf, parts: rounded, unpriced: [...unpriced] },
+    region,
+    asOf,
+    parts: rounded,
+    unpriced: [...unpriced],
   };
 }
 

@@ -81,7 +81,10 @@ export const planners = {
     const { digest, archiveSha256 } = content.recipe;
     const baked = { bakeId: id, region: content.region, bucket, digest };
     return planBake({
-      ...{ id, content, bucket, availabilityZone },
+      id,
+      content,
+      bucket,
+      availabilityZone,
       userData: {
         builder: userData.builder({ ...baked, archiveSha256 }),
         tester: userData.tester(baked),

@@ -76,7 +76,10 @@ export function planUpgrade(
   const services = specsOf(ground);
   mustRun(next, spec, facts, services);
   const plan = {
-    ...{ zone, to: next.zone, domain: next.domain, creation: next.hash },
+    zone,
+    to: next.zone,
+    domain: next.domain,
+    creation: next.hash,
     services: Object.keys(services).toSorted(),
     names: ledTo(manifest, names, sets),
     soakMs,

@@ -28,8 +28,14 @@ export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScr
   const { config, authority } = given;
   const { environment, files } = proxySettings(hosts, config);
   const parameters = {
-    ...{ ...given, environment, packages: hosts.packages, expiresAt: Date.parse(expiresAt) / 1_000 },
-    ...{ archive: ARCHIVE, relay: RELAY, configPath: MACHINE_CONFIG_PATH, secretPath: HOST_SECRET },
+    ...given,
+    environment,
+    packages: hosts.packages,
+    expiresAt: Date.parse(expiresAt) / 1_000,
+    archive: ARCHIVE,
+    relay: RELAY,
+    configPath: MACHINE_CONFIG_PATH,
+    secretPath: HOST_SECRET,
     processor: architecture === 'arm64' ? 'aarch64' : architecture,
     files: { ...files, [authorityProfile('kubernetes', config.domain).path]: authority },
     keys: ['/etc/kubernetes/pki', '/etc/zonewright/pki', CREDENTIALS, SECRETS],
@@ -40,7 +46,9 @@ export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScr
     'import json, os',
     // JSON never has three quotes in a row.
     `PARAMS = json.loads(r"""${JSON.stringify(parameters, undefined, 1)}""")`,
-    ...[SESSION_PY, INSTALL_PY, JOIN_HOST_PY],
+    SESSION_PY,
+    INSTALL_PY,
+    JOIN_HOST_PY,
   ].join('\n');
 }
 

@@ -57,14 +57,19 @@ async function open(folder: string): Promise<void> {
   const metadata = await openMetadata({ network, source: front.metadata });
   closers.push(() => metadata.close());
   const dns = await openDns({
-    ...{ home: folder, namespace: network.internetNamespace(), route53: front.route53 },
-    ...{ coredns: await obtain('coredns'), unbound: await obtain('unbound') },
-    ...{ domains: [state.environmentDomain], resolver: state.addresses.resolver },
+    home: folder,
+    namespace: network.internetNamespace(),
+    route53: front.route53,
+    coredns: await obtain('coredns'),
+    unbound: await obtain('unbound'),
+    domains: [state.environmentDomain],
+    resolver: state.addresses.resolver,
   });
   closers.push(() => dns.close());
   front.onDomain(async (domain) => dns.register(domain));
   const image = await obtainSourceImage({
-    ...{ baseRootTar: await obtain('base-root'), cache: cacheRoot() },
+    baseRootTar: await obtain('base-root'),
+    cache: cacheRoot(),
     awsEndpoint: `http://${AWS_SERVICE_ADDRESS}`,
     temporal: `${TEMPORAL_SERVICE_ADDRESS}:7233`,
   });
@@ -95,7 +100,14 @@ function frontOptions(
   machines: Machines,
 ): FrontOptions {
   return {
-    ...{ home: folder, region, accountId, addresses, network, machines, startBalancer, motoUrl },
+    home: folder,
+    region,
+    accountId,
+    addresses,
+    network,
+    machines,
+    startBalancer,
+    motoUrl,
     admin: { accessKeyId, secretAccessKey },
     s3: { url: s3Url, accessKeyId: s3RootAccessKey, secretAccessKey: s3RootSecretKey },
     profile: faster(PROFILES[aws], speed),

@@ -7,8 +7,12 @@ const WANTED: Readonly<Record<string, number>> = { 'fs/inotify/max_user_instance
 
 /** Kubelets take the kernel for their own and set these: the computer would restart ten seconds after an oops. */
 const BY_KUBELETS = [
-  ...['kernel/panic', 'kernel/panic_on_oops', 'vm/overcommit_memory', 'vm/panic_on_oom'],
-  ...['kernel/keys/root_maxkeys', 'kernel/keys/root_maxbytes'],
+  'kernel/panic',
+  'kernel/panic_on_oops',
+  'vm/overcommit_memory',
+  'vm/panic_on_oom',
+  'kernel/keys/root_maxkeys',
+  'kernel/keys/root_maxbytes',
 ];
 
 const KEPT = '/run/zonewright/kernel.json';

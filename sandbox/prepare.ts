@@ -47,7 +47,8 @@ export async function prepare(home: string, { basePort, aws = 'usual', speed = 1
   makeStore(home);
   mkdirSync(join(home, 'images'), { recursive: true });
   const front: FrontSettings = {
-    ...{ aws, speed },
+    aws,
+    speed,
     motoUrl: `http://${LOOPBACK}:${ports.moto}`,
     s3Url: `http://${LOOPBACK}:${ports.s3}`,
     s3RootAccessKey: accessKey(),
@@ -85,12 +86,17 @@ export function contextOf(home: string, state: SandboxState): ContextFile {
   return {
     temporal: { address: state.temporalAddress, namespace, ui: state.temporalUi },
     zoneProxy: {
-      ...{ address: `${TEMPORAL_SERVICE_ADDRESS}:7233`, listen: state.zoneProxy },
-      ...{ ...zoneProxyFiles(home), caFile: zoneProxyFiles(home).certFile },
+      address: `${TEMPORAL_SERVICE_ADDRESS}:7233`,
+      listen: state.zoneProxy,
+      ...zoneProxyFiles(home),
+      caFile: zoneProxyFiles(home).certFile,
     },
     aws: {
-      ...{ region, endpoint, credentials: { accessKeyId, secretAccessKey } },
-      ...{ permissionsBoundary: boundaryArn(placeOf(state)), roles: workerRoles(placeOf(state)) },
+      region,
+      endpoint,
+      credentials: { accessKeyId, secretAccessKey },
+      permissionsBoundary: boundaryArn(placeOf(state)),
+      roles: workerRoles(placeOf(state)),
     },
     store: { bucket: state.bucket },
     environment: { name: namespace, domain: state.environmentDomain },

@@ -56,7 +56,10 @@ const imagesAndCharts: Package = {
   ...built(PROGRAMS),
   cacheKey: async (context) => [
     ...(await built(PROGRAMS).cacheKey(context)),
-    ...[SUITE, ...PACKAGES, readLock(DASHBOARD), JSON.stringify(IMAGES)],
+    SUITE,
+    ...PACKAGES,
+    readLock(DASHBOARD),
+    JSON.stringify(IMAGES),
   ],
   make: async (folder, context, finalFolder) => {
     const root = join(folder, 'root');

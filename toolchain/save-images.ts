@@ -22,7 +22,8 @@ export async function saveImages(
   const manifest = Object.entries(images).map(([name, runs]) => {
     const Config = `${name.replaceAll(/[:/]/g, '-')}.json`;
     const image = {
-      ...{ architecture: process.arch === 'x64' ? 'amd64' : 'arm64', os: 'linux' },
+      architecture: process.arch === 'x64' ? 'amd64' : 'arm64',
+      os: 'linux',
       config: { Env: ['PATH=/bin'], ...runs },
       rootfs: { type: 'layers', diff_ids: [`sha256:${digest}`] },
     };

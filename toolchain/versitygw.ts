@@ -66,7 +66,8 @@ export function storeArguments(home: string): readonly string[] {
   const about = join(home, ABOUT);
   return [
     'posix',
-    ...['--versioning-dir', join(home, 's3-versions')],
+    '--versioning-dir',
+    join(home, 's3-versions'),
     ...(existsSync(about) ? ['--sidecar', about] : []),
     join(home, 's3'),
   ];

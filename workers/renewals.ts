@@ -47,7 +47,8 @@ export async function keepRenewed(clients: Signer, bucket: string, signal: Abort
   let busyUntil = 0;
   while (!signal.aborted) {
     const { signed, problems } = await signRenewals(clients, bucket, signal).catch((error: unknown) => ({
-      ...{ signed: 0, problems: [String(error)] },
+      signed: 0,
+      problems: [String(error)],
     }));
     if (signal.aborted) return;
     refused(problems);

@@ -16,7 +16,9 @@ export interface WorkerTracing {
 }
 
 export const traceWorker = async (): Promise<WorkerTracing> => ({
-  ...{ sinks, activity: [inOwnSpan], listeners: [noteRequest] },
+  sinks,
+  activity: [inOwnSpan],
+  listeners: [noteRequest],
   stop: await startTracing('zonewright-worker'),
 });
 
@@ -68,7 +70,9 @@ function runIn(headers: Headers, runId = ''): Context | undefined {
 const noteRequest: RequestListener = ({ service, action }, outcome, tookMs) => {
   if (trace.getActiveSpan() === undefined) return;
   const attributes = {
-    ...{ 'rpc.system': 'aws-api', 'rpc.service': service, 'rpc.method': action },
+    'rpc.system': 'aws-api',
+    'rpc.service': service,
+    'rpc.method': action,
     'zonewright.outcome': outcome,
   };
   const startTime = Date.now() - tookMs;

@@ -4,7 +4,9 @@ import type { WorkerTracing } from './spans.ts';
 
 /** Whoever starts an operation may trace it where its workers do not: what it tells them is for nobody. */
 const UNTRACED: WorkerTracing = {
-  ...{ sinks: { traces: { ended: { fn: () => undefined } } }, activity: [], listeners: [] },
+  sinks: { traces: { ended: { fn: () => undefined } } },
+  activity: [],
+  listeners: [],
   stop: () => Promise.resolve(),
 };
 

@@ -93,7 +93,10 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerProcess = {}): 
   if (isMonitored(config)) serveTargets(access, config.zone, LOCAL_METRICS.targets);
   const activities = createZoneActivities(access, settings);
   const worker = await Worker.create({
-    ...{ connection, namespace, taskQueue, shutdownGraceTime: '10 seconds' },
+    connection,
+    namespace,
+    taskQueue,
+    shutdownGraceTime: '10 seconds',
     // How far a backup is reaches its followers while it matters.
     maxHeartbeatThrottleInterval: '2 seconds',
     ...options,

@@ -132,7 +132,8 @@ export async function tagHostedZone(
     const AddTags = some.flatMap(([Key, Value]) => (Value === null ? [] : [{ Key, Value }]));
     const RemoveTagKeys = some.flatMap(([key, value]) => (value === null ? [key] : []));
     const command = new ChangeTagsForResourceCommand({
-      ...{ ResourceType: 'hostedzone', ResourceId },
+      ResourceType: 'hostedzone',
+      ResourceId,
       ...(AddTags.length === 0 ? {} : { AddTags }),
       ...(RemoveTagKeys.length === 0 ? {} : { RemoveTagKeys }),
     });

@@ -232,7 +232,9 @@ export function healthCheckEffect({
       return (await all(signal))
         .filter(({ CallerReference }) => CallerReference === token)
         .map(({ Id, HealthCheckConfig: config }) => ({
-          ...{ ref: { id: given(Id, 'Id') }, owned: true, attempt: 0 },
+          ref: { id: given(Id, 'Id') },
+          owned: true,
+          attempt: 0,
           mismatch: differences({
             domain: [config?.FullyQualifiedDomainName, domain],
             port: [config?.Port, port],

@@ -103,7 +103,13 @@ async function takeSnapshot(
   state.catch(() => undefined);
   const uploaded = await uploadStream(s3, { bucket, key }, following(first, bytes), { signal, onBytes });
   return {
-    ...{ format: 1, backup, attempt, key, ...uploaded, ...mark, ...(await state) },
+    format: 1,
+    backup,
+    attempt,
+    key,
+    ...uploaded,
+    ...mark,
+    ...(await state),
     source: member.source,
     startedAt,
     endedAt: new Date().toISOString(),

@@ -130,7 +130,9 @@ const keptElsewhere = (holding: Holding, requests: readonly AdmissionRequest[]):
   return {
     fence: fenceOf(holding),
     ...(first ? { heldBy: { workflowId: first.workflowId, type: first.type, since } } : {}),
-    ...{ holders: holders.length, admitted: [], gone: operationsOf(requests) },
+    holders: holders.length,
+    admitted: [],
+    gone: operationsOf(requests),
   };
 };
 

@@ -241,8 +241,10 @@ export function dataVolumeEffect({
 
     async create({ availabilityZone, encrypted, volume }, { tags, token, signal }) {
       const command = new CreateVolumeCommand({
-        ...{ AvailabilityZone: availabilityZone, ClientToken: token },
-        ...{ Size: volume.sizeGib, ...qualitiesOf(encrypted, volume) },
+        AvailabilityZone: availabilityZone,
+        ClientToken: token,
+        Size: volume.sizeGib,
+        ...qualitiesOf(encrypted, volume),
         TagSpecifications: tagAtCreation(tags, 'volume'),
       });
       return { id: given((await ec2.send(command, { abortSignal: signal })).VolumeId, 'VolumeId') };

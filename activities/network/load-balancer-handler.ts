@@ -42,8 +42,12 @@ export const loadBalancerEffect = ({ elb }: Pick<Clients, 'elb'>): Effect<Plan, 
 
   async create(plan, { tags, signal }) {
     const command = new CreateLoadBalancerCommand({
-      ...{ Name: plan.name, Type: 'network', Scheme: 'internet-facing', Tags: tagList(tags) },
-      ...{ Subnets: plan.subnetIds, SecurityGroups: [plan.securityGroupId] },
+      Name: plan.name,
+      Type: 'network',
+      Scheme: 'internet-facing',
+      Tags: tagList(tags),
+      Subnets: plan.subnetIds,
+      SecurityGroups: [plan.securityGroupId],
     });
     const { LoadBalancers = [] } = await elb.send(command, { abortSignal: signal });
     return refOf(given(LoadBalancers[0], 'LoadBalancers'));

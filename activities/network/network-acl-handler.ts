@@ -107,8 +107,11 @@ const entriesOf = ({ Entries = [] }: NetworkAcl) => Entries.filter(({ RuleNumber
 const planned = (plan: Plan) =>
   (['ingress', 'egress'] as const).flatMap((way) =>
     plan[way].map(({ action, cidr, protocol, ports: [From, To] = [0, 65_535] }, at) => ({
-      ...{ Egress: way === 'egress', RuleNumber: 100 * (at + 1), RuleAction: action },
-      ...{ CidrBlock: cidr, Protocol: PROTOCOLS[protocol] },
+      Egress: way === 'egress',
+      RuleNumber: 100 * (at + 1),
+      RuleAction: action,
+      CidrBlock: cidr,
+      Protocol: PROTOCOLS[protocol],
       ...(protocol === 'all' ? {} : { PortRange: { From, To } }),
     })),
   );

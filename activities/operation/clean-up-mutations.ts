@@ -49,8 +49,16 @@ export const cutOffActs = (
     const startedAt = earlier?.startedAt ?? began;
     const { decisions, steps } = await pastOf(operation, earlier);
     const content = {
-      ...{ operation, workflowId, type, input, startedAt, endedAt },
-      ...{ outcome, error: endIn(history), decisions, steps: [...steps, ...stepsIn(history)] },
+      operation,
+      workflowId,
+      type,
+      input,
+      startedAt,
+      endedAt,
+      outcome,
+      error: endIn(history),
+      decisions,
+      steps: [...steps, ...stepsIn(history)],
     };
     try {
       await putObject(

@@ -48,11 +48,14 @@ export const accessActs = (
     const { zone, publicKey } = request;
     const issuedAt = new Date(info.scheduledTimestampMs);
     const record: PassRecord = {
-      ...{ format: 1, zone, person, may, aws, serial: serialFor(zone, publicKey, issuedAt.toISOString()) },
-      ...{
-        issuedAt: issuedAt.toISOString(),
-        expiresAt: new Date(issuedAt.getTime() + HOUR).toISOString(),
-      },
+      format: 1,
+      zone,
+      person,
+      may,
+      aws,
+      serial: serialFor(zone, publicKey, issuedAt.toISOString()),
+      issuedAt: issuedAt.toISOString(),
+      expiresAt: new Date(issuedAt.getTime() + HOUR).toISOString(),
     };
     const open = (profile: AuthorityId) => {
       const prefix = authoritiesFolder({ facts: { storePrefix: '' }, zone });
@@ -75,14 +78,20 @@ function sign(
   const notBefore = beginningOf(new Date(issuedAt));
   const to = new Date(expiresAt);
   const profile = {
-    ...{ id: person, commonName: person, organization: groupOf(may), dnsNames: [], ipAddresses: [] },
+    id: person,
+    commonName: person,
+    organization: groupOf(may),
+    dnsNames: [],
+    ipAddresses: [],
     usages: ['client'],
     lifetimeDays: (to.getTime() - notBefore.getTime()) / DAY,
   } as const;
   const key = strongKey(publicKey, person);
   const ssh = { of: 'person', publicKey, keyId: person, principals: [may], from: notBefore, to } as const;
   return {
-    ...{ person, may, expiresAt },
+    person,
+    may,
+    expiresAt,
     certificate: signKey(key, { profile, authority: kubernetes, notBefore, serial }),
     authority: kubernetes.certificatePem,
     sshCertificate: signSshCertificate(ssh, sshPeople),
@@ -108,8 +117,16 @@ async function writeDown(
 
 /** Nothing else of a proof reaches STS: neither another action nor another host can be asked for with it. */
 const OF_PROOFS = new Set([
-  ...['authorization', 'host', 'content-type', 'x-amz-date', 'x-amz-security-token', 'x-amz-content-sha256'],
-  ...['amz-sdk-invocation-id', 'amz-sdk-request', 'x-amz-user-agent', PROVES],
+  'authorization',
+  'host',
+  'content-type',
+  'x-amz-date',
+  'x-amz-security-token',
+  'x-amz-content-sha256',
+  'amz-sdk-invocation-id',
+  'amz-sdk-request',
+  'x-amz-user-agent',
+  PROVES,
 ]);
 
 /**

@@ -55,8 +55,10 @@ export async function registerClients(
     const made = await registerClient(provider, metadataOf(zone, service, client), initial?.value);
     const { authority } = provider;
     const known: Registration = {
-      ...{ clientId: made.client_id, clientSecret: made.client_secret },
-      ...{ uri: made.registration_client_uri, token: made.registration_access_token },
+      clientId: made.client_id,
+      clientSecret: made.client_secret,
+      uri: made.registration_client_uri,
+      token: made.registration_access_token,
       ...(authority === undefined ? {} : { authority }),
     };
     try {

@@ -63,7 +63,8 @@ export const secretsOn = (
   services: readonly PlacedService[],
 ): readonly SecretsFor[] => [
   ...services.map(({ service, recorded }) => ({
-    ...{ id: service, secrets: secretsOf(recorded) },
+    id: service,
+    secrets: secretsOf(recorded),
     ...(spec.signIn && {
       clients: { zone, service, provider: spec.signIn, declared: recorded.spec.oauth2_clients ?? [] },
     }),

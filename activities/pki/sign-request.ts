@@ -42,7 +42,9 @@ export function signKey(
         { name: 'basicConstraints', critical: true, cA: false },
         // Only who may be a server is sent a key, where TLS 1.2 does that (RFC 5480, section 3).
         {
-          ...{ name: 'keyUsage', critical: true, digitalSignature: true },
+          name: 'keyUsage',
+          critical: true,
+          digitalSignature: true,
           keyEncipherment: profile.usages.includes('server'),
         },
         {

@@ -37,7 +37,10 @@ export async function lookAtService(
     generations: sets.map(({ generation, version, first, replicas: count }) => {
       const numbers = numbersOf({ first, count });
       return {
-        ...{ generation, version, first, count },
+        generation,
+        version,
+        first,
+        count,
         announced: numbers.filter((number) => routing.hosts.has(number)).length,
         up: pods.filter((pod) => pod.generation === generation && pod.isUp && !pod.isLeaving).length,
       };

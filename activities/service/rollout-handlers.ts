@@ -68,7 +68,8 @@ export function serviceGenerationEffect(
       const name = setName(service, generation);
       if (!set.isLeaving)
         await cluster.apps.deleteNamespacedStatefulSet({
-          ...{ name, namespace: NAMESPACE },
+          name,
+          namespace: NAMESPACE,
           body: { propagationPolicy: 'Foreground', preconditions: { uid: set.uid } },
         });
       const { length } = await listPods(cluster, service, generation);

@@ -69,8 +69,12 @@ const serviceInstanceLooks = (access: ServicesAccess) => {
         const [pods, routing] = await Promise.all([listPods(api, service), routingOf(access, service)]);
         return Promise.all(
           pods.map(async (pod) => ({
-            ...{ instance: pod.number, generation: pod.generation, node: pod.node, address: pod.ip },
-            ...{ healthy: pod.isUp, restarts: pod.restarts },
+            instance: pod.number,
+            generation: pod.generation,
+            node: pod.node,
+            address: pod.ip,
+            healthy: pod.isUp,
+            restarts: pod.restarts,
             routed: isAt(pod.ip, routing.hosts.get(pod.number)),
             ...(pod.isUp ? {} : { because: cut(await whyPodIsDown(api.core, pod), MOST_LETTERS) }),
           })),

@@ -100,7 +100,9 @@ async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[], ho
     const { name = '', labels = {} } = node.metadata ?? {};
     const slot = labels['zonewright.dev/slot'];
     return {
-      ...{ node, machine: slot === undefined ? name : `worker-${slot}`, instanceId: instanceOf(node) ?? '' },
+      node,
+      machine: slot === undefined ? name : `worker-${slot}`,
+      instanceId: instanceOf(node) ?? '',
       address: node.status?.addresses?.find(({ type }) => type === 'InternalIP')?.address ?? name,
       pod: servers.find(({ spec, status }) => spec?.nodeName === name && status?.podIP)?.status?.podIP,
     };
@@ -120,7 +122,10 @@ async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[], ho
     .filter(({ pod }) => pod === undefined)
     .map(({ machine }) => `${machine}: no server runs`);
   return {
-    ...{ kubelets: said([...mute, ...unready]), proxies: said(proxies), network: said(network), mute },
+    kubelets: said([...mute, ...unready]),
+    proxies: said(proxies),
+    network: said(network),
+    mute,
     DNS: [...podless, ...said(names)],
     unheard: workers.filter(({ node }) => isUnheard(node)).map(({ instanceId }) => instanceId),
   };

@@ -18,7 +18,9 @@ export function alertsFiles(
 /** https://prometheus.io/docs/alerting/latest/configuration/ */
 const alertsConfig = (receivers: readonly AlertReceiver[]) => ({
   route: {
-    ...{ receiver: 'nobody', group_by: ['alertname', 'zone'], group_wait: '10s' },
+    receiver: 'nobody',
+    group_by: ['alertname', 'zone'],
+    group_wait: '10s',
     routes: receivers.map(({ severity }, at) => ({
       receiver: `receiver-${at}`,
       ...(severity === undefined ? {} : { matchers: [`severity="${severity}"`] }),

@@ -10,7 +10,9 @@ import { VPC_RESOLVER } from './resolvers.ts';
 /** CoreDNS of a border. */
 export function namesConfig(config: MachineConfig, { privateIp }: Pick<NodeFacts, 'privateIp'>): MachineFile {
   const text = corefile({
-    ...{ address: privateIp, port: 53, resolver: VPC_RESOLVER },
+    address: privateIp,
+    port: 53,
+    resolver: VPC_RESOLVER,
     access: discoveryAccess(config, 'discovery-names'),
     ...settingsIn(config, FORWARDING),
   });

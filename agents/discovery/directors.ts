@@ -46,7 +46,7 @@ export class Directors {
     const { caFile, certFile, keyFile } = this.#access;
     const [ca, cert, key] = [caFile, certFile, keyFile].map((file) => readFileSync(file));
     return new Promise((resolve, reject) => {
-      const socket = connect({ host, port: Number(port), ...{ ca, cert, key }, timeout: TIMEOUT_MS }, () => {
+      const socket = connect({ host, port: Number(port), ca, cert, key, timeout: TIMEOUT_MS }, () => {
         const [, instanceId] =
           /\bDNS:(i-[0-9a-f]+)\./.exec(socket.getPeerCertificate().subjectaltname ?? '') ?? [];
         socket.destroy();

@@ -51,7 +51,7 @@ class Silence {
   readonly since = new Map<string, number>();
 
   note({ members, live }: Projection, now: number): void {
-    for (const node of [...this.since.keys()])
+    for (const node of Array.from(this.since.keys()))
       if (live.has(node) || !members.has(node)) this.since.delete(node);
     for (const node of members.keys())
       if (!live.has(node) && !this.since.has(node)) this.since.set(node, now);
@@ -76,8 +76,10 @@ async function projectOnce(
   await writeFindings(client, at('/projector/'), settled, current, [...projection.problems, ...problems]);
   // Last: routers wait for nobody's name.
   await writeNames(client, at(NAMES), {
-    ...{ ...projection, services: settled.services },
-    ...{ borders: at(BORDERS), directors: directors.list(client) },
+    ...projection,
+    services: settled.services,
+    borders: at(BORDERS),
+    directors: directors.list(client),
   });
   return settled.lookAt;
 }

@@ -68,7 +68,8 @@ export class KubernetesApi {
   /** Documents of a watch, one for each line, until the server ends it. */
   async *watch(path: string, signal: AbortSignal): AsyncGenerator<unknown> {
     const answer = await this.#send('GET', path, {
-      ...{ signal, timeout: SILENCE_MS },
+      signal,
+      timeout: SILENCE_MS,
       isLasting: true,
     });
     answer.setEncoding('utf8');

@@ -33,16 +33,12 @@ async function relayed(
   body?: string,
 ): Promise<string | undefined> {
   const options = {
-    ...{
-      method: body === undefined ? 'GET' : 'PUT',
-      path: `/${host?.id}/${key}`,
-      localAddress: host?.address,
-    },
-    ...{
-      port: RELAY.port,
-      servername: RELAY.name,
-      ca: readFileSync(authorityProfile('kubernetes', domain).path),
-    },
+    method: body === undefined ? 'GET' : 'PUT',
+    path: `/${host?.id}/${key}`,
+    localAddress: host?.address,
+    port: RELAY.port,
+    servername: RELAY.name,
+    ca: readFileSync(authorityProfile('kubernetes', domain).path),
     headers: { authorization: `Bearer ${readFileSync(HOST_SECRET, 'utf8')}`, connection: 'close' },
   };
   const said: string[] = [];

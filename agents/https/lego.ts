@@ -64,8 +64,18 @@ export async function orderCertificate(order: Order): Promise<string> {
         ? ['--dns', 'route53', '--dns.disable-cp']
         : ['--http', '--http.webroot', webroot];
     const args = [
-      ...['--accept-tos', '--server', directory, '--email', contact, '--path', folder],
-      ...[...way, '--domains', host, '--pem', 'run'],
+      '--accept-tos',
+      '--server',
+      directory,
+      '--email',
+      contact,
+      '--path',
+      folder,
+      ...way,
+      '--domains',
+      host,
+      '--pem',
+      'run',
     ];
     const env = {
       ...process.env,

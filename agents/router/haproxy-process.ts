@@ -148,7 +148,11 @@ export function readServers(answer: string): ReadonlyMap<string, ServerState> {
   const names = (lines[head] ?? '').slice(2).split(',');
   const at = (name: string) => names.indexOf(name);
   const [backend, server, status, address, connections] = [
-    ...[at('pxname'), at('svname'), at('status'), at('addr'), at('scur')],
+    at('pxname'),
+    at('svname'),
+    at('status'),
+    at('addr'),
+    at('scur'),
   ] as [number, number, number, number, number];
   const rows = head < 0 ? [] : lines.slice(head + 1).map((line) => line.split(','));
   return new Map(

@@ -19,7 +19,9 @@ export function readHttps(
   const hash = createHash('sha256');
   for (const file of files) hash.update(`${file}\n`).update(readFileSync(file));
   return {
-    ...{ ...settings, list, thumbprint },
+    ...settings,
+    list,
+    thumbprint,
     hosts: files.map((file) => basename(file, '.pem')),
     digest: hash.digest('hex').slice(0, 16),
   };

@@ -34,7 +34,9 @@ export async function runNodeRouter({ signal, config, node, privateIp }: NodeRou
   if (signal.aborted) return;
   const options = ofNode(node, privateIp);
   await runRouter({
-    ...{ ...options, signal, file: ROUTER_FILE },
+    ...options,
+    signal,
+    file: ROUTER_FILE,
     open: () => openDiscovery(discoveryAccess(config, 'discovery-node'), options.key),
     haproxy: new HaproxyProcess('/usr/sbin/haproxy', `${ROUTER_SOCKETS}/master.sock`),
     settings: { ...options.settings, statsSocket: `${ROUTER_SOCKETS}/stats.sock` },

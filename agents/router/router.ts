@@ -127,7 +127,8 @@ class Router {
     const ports = [...services.values()].flatMap(({ hostPort = [] }) => hostPort);
     this.#taken = await this.#configuration.taken(ports, settings.bind);
     return renderHaproxy(withoutPorts(services, this.#taken), {
-      ...{ ...settings, https },
+      ...settings,
+      https,
       servicesAuthority: existsSync(servicesAuthority) ? servicesAuthority : undefined,
     });
   }
@@ -159,7 +160,9 @@ class Router {
     const said = JSON.stringify([revision, drained, error]);
     if (said === this.#reported) return;
     const report: RouterReport = {
-      ...{ revision, drained, at: new Date().toISOString() },
+      revision,
+      drained,
+      at: new Date().toISOString(),
       ...(error === undefined ? {} : { error: error.slice(0, 1_000) }),
       ...(this.#taken.length === 0 ? {} : { taken: this.#taken }),
     };

@@ -27,8 +27,11 @@ export async function readTold(client: Etcd3, prefixes: readonly string[]): Prom
   const https = below.get(HTTPS) ?? [];
   const account = https.find(({ key }) => key === HTTPS_ACCOUNT);
   return {
-    ...{ services: below.get(SERVICES) ?? [], https, thumbprint: account?.value },
-    ...{ revision: Math.max(changed, account?.created ?? 0), isProjected: changed > 0 },
+    services: below.get(SERVICES) ?? [],
+    https,
+    thumbprint: account?.value,
+    revision: Math.max(changed, account?.created ?? 0),
+    isProjected: changed > 0,
   };
 }
 

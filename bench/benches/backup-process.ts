@@ -44,7 +44,8 @@ const proving = performance.now();
 const { verdict } = await inActivity(() => acts['etcd.prove']({ ...input, operation: backup }));
 if (verdict !== 'proven') throw new Error(`Cannot measure: the backup is ${verdict}`);
 const cost: BackupCost = {
-  ...{ seconds, bytes: record.bytes },
+  seconds,
+  bytes: record.bytes,
   processorSeconds: (user + system) / 1_000_000,
   mebibytes: (peak - before) / 2 ** 20,
   proofSeconds: (performance.now() - proving) / 1_000,

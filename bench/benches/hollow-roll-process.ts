@@ -51,8 +51,10 @@ process.send?.(figures.all(), () => process.exit(0));
 
 async function measure(size: number, image: string, group: string): Promise<void> {
   const load = startLoad({
-    ...{ url: `http://127.0.0.1:${lab.zone.border.httpPort}/`, host: `web-${size}.${lab.ground.domain}` },
-    ...{ rate: RATE, keepAlive: true },
+    url: `http://127.0.0.1:${lab.zone.border.httpPort}/`,
+    host: `web-${size}.${lab.ground.domain}`,
+    rate: RATE,
+    keepAlive: true,
   });
   const handle = await rollTo(size, image);
   const { failed, sent } = await load.stop();
@@ -61,7 +63,8 @@ async function measure(size: number, image: string, group: string): Promise<void
   addOperation(figures, group, operation, ROLL_STAGES, NAMES.Deployment);
   const target = TARGETS[size];
   figures.add('beyond Ready of each batch', operation.seconds - (batches * READY_MS) / 1_000, {
-    ...{ unit: 's', group },
+    unit: 's',
+    group,
     ...(target === undefined ? {} : { target }),
   });
   figures.add('requests', sent, { unit: 'calls', group });
@@ -71,7 +74,8 @@ async function measure(size: number, image: string, group: string): Promise<void
 async function rollTo(size: number, image: string) {
   const service = `web-${size}`;
   const written = {
-    ...{ num_instances: size, public_endpoints: [{ name: service, port: PORT, scheme: 'http' }] },
+    num_instances: size,
+    public_endpoints: [{ name: service, port: PORT, scheme: 'http' }],
     containers: [{ name: 'web', image, port: PORT }],
   };
   const spec = parse(servicesSchema, { [service]: written }, 'the bench')[service]!;

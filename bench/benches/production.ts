@@ -52,7 +52,8 @@ async function lifeOfZone(state: SandboxState, figures: Measurements): Promise<v
     // Nobody is there to answer a question.
     const ran = await runCli([...words, '--yes', '--on-failure', 'keep']);
     figures.add('command line, start to end', ran.seconds, {
-      ...{ unit: 's', group },
+      unit: 's',
+      group,
       ...(target && { target }),
     });
     const { s3, others } = ownCalls(await callsSince(state, before));

@@ -25,12 +25,18 @@ const UNBAKED_PHASES: Phases = [
   ['sandbox up, while the recipe is packed', /^Temporal UI:/],
   ['uploading the recipe', /^ {2}workflow BakeAmi,/],
   ['bake', /^ {2}workflow CreateZone,/],
-  ...[ANSWERED, ...CHAPTERS, SHOWN, DOWN],
+  ANSWERED,
+  ...CHAPTERS,
+  SHOWN,
+  DOWN,
 ];
 const BAKED_PHASES: Phases = [
   ['sandbox up', /^Temporal UI:/],
   ['finding the image of the recipe', /^ {2}workflow CreateZone,/],
-  ...[ANSWERED, ...CHAPTERS, SHOWN, DOWN],
+  ANSWERED,
+  ...CHAPTERS,
+  SHOWN,
+  DOWN,
 ];
 
 const UNBAKED = 'toolchain cached, nothing baked';

@@ -23,7 +23,10 @@ export const temporal: Bench = {
         const connection = await Connection.connect({ address });
         try {
           const worker = await Worker.create({
-            ...{ connection: native, namespace, taskQueue: QUEUE, workflowsPath: WORKFLOWS },
+            connection: native,
+            namespace,
+            taskQueue: QUEUE,
+            workflowsPath: WORKFLOWS,
             activities: { nothing: () => Promise.resolve() },
           });
           return await worker.runUntil(() => measure(new Client({ connection, namespace }), repeat));

@@ -125,7 +125,8 @@ function pathOf({ pod, container }: Writer, wish: InstanceLogWish, { isFirst, si
     ...(isFirst && last !== undefined ? { tailLines: String(last) } : {}),
   };
   const query = new URLSearchParams({
-    ...{ container, timestamps: 'true' },
+    container,
+    timestamps: 'true',
     ...(wish.follow ? { follow: 'true' } : {}),
     ...(wish.previous ? { previous: 'true' } : {}),
     ...(since === undefined ? wanted : { sinceTime: since }),

@@ -34,18 +34,19 @@ export function withZone(
 ): object {
   const user = `${person}@${domain}`;
   const base64 = (text: string): string => Buffer.from(text).toString('base64');
-  const put = (list: Kubeconfig['clusters'], one: { readonly name: string }) => [
+  const put = (list: Kubeconfig['clusters'], one: { readonly name: string } & Record<string, unknown>) => [
     ...(list ?? []).filter(({ name }) => name !== one.name),
     one,
   ];
   const cluster = { server, 'certificate-authority-data': base64(authority) };
   const pair = { 'client-certificate-data': base64(certificate), 'client-key-data': base64(privateKey) };
   return {
-    ...{ apiVersion: 'v1', kind: 'Config' },
+    apiVersion: 'v1',
+    kind: 'Config',
     ...config,
-    clusters: put(config.clusters, { name: domain, ...{ cluster } }),
-    users: put(config.users, { name: user, ...{ user: pair } }),
-    contexts: put(config.contexts, { name: domain, ...{ context: { cluster: domain, user } } }),
+    clusters: put(config.clusters, { name: domain, cluster }),
+    users: put(config.users, { name: user, user: pair }),
+    contexts: put(config.contexts, { name: domain, context: { cluster: domain, user } }),
     'current-context': domain,
   };
 }

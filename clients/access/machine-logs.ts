@@ -14,7 +14,10 @@ export interface MachineLogWish extends LogWish {
 
 /** https://www.freedesktop.org/software/systemd/man/latest/journalctl.html */
 const commandOf = (wish: MachineLogWish): string[] => [
-  ...['journalctl', '--no-pager', '--quiet', '--output=json'],
+  'journalctl',
+  '--no-pager',
+  '--quiet',
+  '--output=json',
   '--output-fields=MESSAGE,SYSLOG_IDENTIFIER',
   `--lines=${lastLines(wish) ?? 'all'}`,
   ...(wish.unit === undefined ? [] : [`--unit=${wish.unit}`]),

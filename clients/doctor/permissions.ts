@@ -160,7 +160,8 @@ async function simulate(
   { Action, Resource, Condition = {} }: PolicyStatement,
 ): Promise<string[]> {
   const entry = (ContextKeyName: string, value: string, many = false) => ({
-    ...{ ContextKeyName, ContextKeyValues: [value] },
+    ContextKeyName,
+    ContextKeyValues: [value],
     ContextKeyType: many ? ('stringList' as const) : ('string' as const),
   });
   const conditions = Object.entries(Condition).flatMap(([operator, keys]) =>
@@ -192,12 +193,27 @@ const id = (prefix: string): string => `${prefix}-00000000000000000`;
 
 /** What calls ask for, each taking what it knows. Nothing of it is there, so that nothing could happen to it. */
 const INPUT = {
-  ...{ VpcId: id('vpc'), SubnetId: id('subnet'), RouteTableId: id('rtb'), GatewayId: id('igw') },
-  ...{ InternetGatewayId: id('igw'), GroupId: id('sg'), InstanceId: id('i'), ImageId: id('ami') },
-  ...{ AllocationId: id('eipalloc'), Resources: [id('vpc')], Tags: [{ Key: 'Name', Value: 'doctor' }] },
-  ...{ NetworkAclId: id('acl'), VpcEndpointIds: [id('vpce')], ServiceName: 'com.amazonaws.us-east-1.s3' },
-  ...{ CidrBlock: '172.16.0.0/24', DestinationCidrBlock: '0.0.0.0/0' },
-  ...{ Name: 'doctor', GroupName: 'doctor', Description: 'doctor', MinCount: 1, MaxCount: 1 },
+  VpcId: id('vpc'),
+  SubnetId: id('subnet'),
+  RouteTableId: id('rtb'),
+  GatewayId: id('igw'),
+  InternetGatewayId: id('igw'),
+  GroupId: id('sg'),
+  InstanceId: id('i'),
+  ImageId: id('ami'),
+  AllocationId: id('eipalloc'),
+  Resources: [id('vpc')],
+  Tags: [{ Key: 'Name', Value: 'doctor' }],
+  NetworkAclId: id('acl'),
+  VpcEndpointIds: [id('vpce')],
+  ServiceName: 'com.amazonaws.us-east-1.s3',
+  CidrBlock: '172.16.0.0/24',
+  DestinationCidrBlock: '0.0.0.0/0',
+  Name: 'doctor',
+  GroupName: 'doctor',
+  Description: 'doctor',
+  MinCount: 1,
+  MaxCount: 1,
 };
 
 /**

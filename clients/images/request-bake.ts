@@ -70,7 +70,12 @@ export async function requestBake(
     region: context.aws.region,
     sourceImageId: sourceImage.id,
     recipe: {
-      ...{ name, digest, archiveSha256, architecture, instanceType, options: imageOptions },
+      name,
+      digest,
+      archiveSha256,
+      architecture,
+      instanceType,
+      options: imageOptions,
       ...(rootVolume && { rootVolume }),
       ...(lacks.length > 0 && { lacks: [...lacks] }),
       ...(kubernetes !== undefined && { kubernetes }),

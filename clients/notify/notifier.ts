@@ -109,7 +109,10 @@ export class Notifier {
         ? (await endOf(client, operation.id, operation.runId)).failure
         : undefined;
     return {
-      ...{ id: randomUUID(), at, environment: context.environment.name, ...happening },
+      id: randomUUID(),
+      at,
+      environment: context.environment.name,
+      ...happening,
       text: cut(error === undefined ? text : `${text}: ${error.message}`, TEXT),
       ...(link === undefined ? {} : { link }),
       ...(error === undefined ? {} : { error }),
@@ -171,7 +174,10 @@ function ofOperation({ said, ...operation }: OperationSummary, began: string): H
   const { operation: id, zone, state, endedAt } = operation;
   const name = zone === undefined ? operation.type : `${operation.type} of ${zone}`;
   const happening = (key: string, event: Event, what: string): Happening => ({
-    ...{ key: `${id} ${key}`, event, text: `${name} ${what}`, operation },
+    key: `${id} ${key}`,
+    event,
+    text: `${name} ${what}`,
+    operation,
     ...(zone === undefined ? {} : { zone }),
   });
   if (endedAt !== undefined) {
@@ -195,7 +201,9 @@ function ofQueue({ polled, zone, ...queue }: QueueSeen): Happening | undefined {
     ...(queue.version === undefined ? [] : [`(version ${queue.version})`]),
   ].join(' ');
   return {
-    ...{ key: `no worker ${name}`, event: 'no-worker', queue },
+    key: `no worker ${name}`,
+    event: 'no-worker',
+    queue,
     text: `No worker takes up what comes to ${name}`,
     ...(zone === undefined ? {} : { zone }),
   };

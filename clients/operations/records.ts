@@ -110,8 +110,14 @@ export function explanationOfRecord(record: OperationRecord): Explanation {
   const { operation, type, input, outcome = 'unknown', error, decisions } = record;
   const state = stateOf(record);
   return {
-    ...{ operation, type, actor: input.actor, reason: input.reason, startedAt: record.startedAt },
-    ...{ waits: [], youCan: [], decisions },
+    operation,
+    type,
+    actor: input.actor,
+    reason: input.reason,
+    startedAt: record.startedAt,
+    waits: [],
+    youCan: [],
+    decisions,
     ...(input.zone === undefined ? {} : { zone: input.zone }),
     state: state === 'done' || state === 'aborted' ? state : 'failed',
     headline: error === undefined ? outcome : `${outcome}: ${error}`,

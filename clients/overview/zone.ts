@@ -96,7 +96,9 @@ export async function lookOver(context: ZonewrightContext, manifest: ZoneManifes
     ...(releases === undefined ? {} : { releases }),
     ...(certificates === undefined ? {} : { certificates }),
     addresses: reachOf(manifest),
-    ...{ machines, services, ...names },
+    machines,
+    services,
+    ...names,
     backups: {
       last: markOf(backups?.find(({ snapshot }) => snapshot !== undefined)),
       proven: markOf(backups?.find(isProven)),

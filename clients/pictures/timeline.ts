@@ -160,7 +160,11 @@ function stepRow({ state, summary, startedAt, endedAt, error }: StepView, now: n
 /** What only an open operation has; it lasts until now. */
 function openRows({ waits, retries = [], question, paused }: Explanation, now: number): Row[] {
   const since = (kind: RowKind, words: string, at: string, error?: string): Row => ({
-    ...{ kind, words, from: Date.parse(at), to: now, says: duration(Math.max(0, now - Date.parse(at))) },
+    kind,
+    words,
+    from: Date.parse(at),
+    to: now,
+    says: duration(Math.max(0, now - Date.parse(at))),
     ...(error === undefined ? {} : { note: error.split('\n')[0] ?? '' }),
   });
   return [

@@ -51,7 +51,10 @@ export function drawZone(
   const words =
     health === undefined ? state : health === 'unknown' ? `${state}, health unknown` : `${state}, ${health}`;
   return drawLayout({
-    ...{ domain, spec, cards: cardsIn(addressesOf(spec), overview), is: { words, tone } },
+    domain,
+    spec,
+    cards: cardsIn(addressesOf(spec), overview),
+    is: { words, tone },
     nats: LETTERS.filter((letter) => addresses.leavesBy[letter] !== undefined),
     reached: `${addresses.name}: ${addresses.publicIps.join(', ')}`,
   });

@@ -51,7 +51,8 @@ export async function requestCreation(
     mustBeApart(file, read.spec, await listManifests(aws, context.store.bucket));
     const prepared = {
       ...(await prepareZone(context, aws, read, file, { resolveTool, onProgress })),
-      ...{ prices, isFirstFree: read.isFirstFree === true },
+      prices,
+      isFirstFree: read.isFirstFree === true,
     };
     const { imageId } = prepared;
     return imageId === undefined ? unbaked(sources, prepared) : requestOf(context, prepared, imageId);
@@ -130,8 +131,12 @@ function unbaked(sources: Sources, prepared: PricedZone): OperationRequest<'Crea
     question: `Bake the image of this zone first (${bake.id})?`,
     plan: `${text}${notesOn(prepared)}`,
     document: {
-      ...{ plan: { ...plan, imageId: null, hash: null }, hash: null },
-      ...{ costs, naming: prepared.naming, quotas: prepared.quotas, bake: bake.id },
+      plan: { ...plan, imageId: null, hash: null },
+      hash: null,
+      costs,
+      naming: prepared.naming,
+      quotas: prepared.quotas,
+      bake: bake.id,
     },
     needs: { bake, then: ({ imageId }) => requestOf(sources.context, prepared, imageId) },
   };

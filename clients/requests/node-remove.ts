@@ -41,7 +41,12 @@ export async function prepareNodeRemove(
     document: { ...plan, state: state.state, load: load ? withBlockingBudgets(load) : null },
     hash,
     input: {
-      ...{ environment, machine, force, last, zone: plan.zone, bucket: sources.context.store.bucket },
+      environment,
+      machine,
+      force,
+      last,
+      zone: plan.zone,
+      bucket: sources.context.store.bucket,
       instanceId: instanceId === '' ? undefined : instanceId,
       drainDeadlineMs: wish.drainDeadline,
     },

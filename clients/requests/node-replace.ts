@@ -54,8 +54,15 @@ export async function prepareNodeReplace(
     document: { ...plan, costs, state, load: load ?? null },
     hash,
     input: {
-      ...{ environment: manifest.environment, zone: manifest.zone, bucket: context.store.bucket },
-      ...{ machine, instanceId, force, joining: join.machine.name, pool, drainDeadlineMs: drainDeadline },
+      environment: manifest.environment,
+      zone: manifest.zone,
+      bucket: context.store.bucket,
+      machine,
+      instanceId,
+      force,
+      joining: join.machine.name,
+      pool,
+      drainDeadlineMs: drainDeadline,
     },
     done: ({ joined, removed }) =>
       inSlot

@@ -64,7 +64,10 @@ async function behindOther(
   const hash = wishHash(zone, wish);
   const images = spec.containers.map(({ image }) => image).join(', ') || 'its unit';
   const queued = operationRequest({
-    ...{ ...request, id: first.next, hash, input: { ...request.input, queued: true } },
+    ...request,
+    id: first.next,
+    hash,
+    input: { ...request.input, queued: true },
     plan: [
       `${service}: ${spec.num_instances} instances of ${images}, once ${first.id} ${supersede ? 'is taken back' : 'has ended'}`,
       ...changesText(recorded[service]?.spec, spec).map((line) => `  ${line}`),

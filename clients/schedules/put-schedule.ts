@@ -62,7 +62,14 @@ function keptOf(
   const zone = 'zone' in input ? input.zone : input.environment;
   const { limitMs } = limitsOf(everyMs);
   return {
-    ...{ format: 1, id, type, zone, everyMs, summary: operations[type].summary, paused: false, note: '' },
+    format: 1,
+    id,
+    type,
+    zone,
+    everyMs,
+    summary: operations[type].summary,
+    paused: false,
+    note: '',
     input: { ...input, ...fields, actor: `schedule:${id}`, limitMs },
   };
 }

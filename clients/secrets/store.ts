@@ -111,10 +111,8 @@ export async function seal(
   } catch (cause) {
     if (!(cause instanceof NotFoundException)) throw cause;
     throw new ClientError(EXIT.refused, `Cannot seal a secret: the account has no key "${SEALING_KEY}" yet`, {
-      ...{
-        cause,
-        expectation: 'a zone without secrets, or the stack of "zonewright aws setup": either makes the key',
-      },
+      cause,
+      expectation: 'a zone without secrets, or the stack of "zonewright aws setup": either makes the key',
     });
   }
 }

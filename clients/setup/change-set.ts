@@ -63,11 +63,13 @@ export async function proposeChanges(
   const isFirst = (await settledStack(aws, stack)) === undefined;
   const { Id: id = '' } = await aws.send(
     new CreateChangeSetCommand({
-      ...{ StackName: stack, ChangeSetName: `zonewright-${Date.now()}` },
+      StackName: stack,
+      ChangeSetName: `zonewright-${Date.now()}`,
       ChangeSetType: isFirst ? 'CREATE' : 'UPDATE',
       // Otherwise a stack stays that can only be deleted.
       ...(isFirst ? { OnStackFailure: 'DELETE' } : {}),
-      ...{ TemplateBody: JSON.stringify(template), Capabilities: ['CAPABILITY_NAMED_IAM'] },
+      TemplateBody: JSON.stringify(template),
+      Capabilities: ['CAPABILITY_NAMED_IAM'],
       Parameters: Object.entries(parameters).flatMap(([ParameterKey, value]): Parameter[] => {
         if (value !== undefined) return [{ ParameterKey, ParameterValue: value }];
         return isFirst ? [] : [{ ParameterKey, UsePreviousValue: true }];

@@ -72,8 +72,14 @@ export const machinesTable = (machines: readonly MachineView[]): string =>
   table(
     ['node', 'instance', 'state', 'Kubernetes', 'pods', 'type', 'address', 'launched (UTC)'],
     machines.map((one) => [
-      ...[one.machine, one.instanceId ?? '', one.state, nodeText(one), String(one.kubernetes?.pods ?? '')],
-      ...[one.instanceType, one.privateIp, one.launchedAt.slice(0, 19)],
+      one.machine,
+      one.instanceId ?? '',
+      one.state,
+      nodeText(one),
+      String(one.kubernetes?.pods ?? ''),
+      one.instanceType,
+      one.privateIp,
+      one.launchedAt.slice(0, 19),
     ]),
   );
 
@@ -88,7 +94,10 @@ const servicesTable = (services: ZoneOverview['services']): string =>
   table(
     ['service', 'instances', 'ready', 'version', 'reached at'],
     services.map(({ service, instances, ready, count, version, urls }) => [
-      ...[service, instances, `${ready ?? '?'} of ${count}`, version],
+      service,
+      instances,
+      `${ready ?? '?'} of ${count}`,
+      version,
       urls.join(' ') || 'not from outside',
     ]),
   );

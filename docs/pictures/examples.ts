@@ -26,7 +26,9 @@ function exampleZone(): string {
   const machines = unseenMachines(machinesOf(manifest)).map((one, at): MachineView => {
     const instanceId = `i-0${(at + 11).toString(16).repeat(16)}`;
     const instances = (CARRIED[one.machine] ?? []).map((instance) => ({
-      ...{ service: instance.split('@')[0] ?? '', instance, ready: true },
+      service: instance.split('@')[0] ?? '',
+      instance,
+      ready: true,
     }));
     const node = { node: one.machine, instanceId, cordoned: false, pods: instances.length, instances };
     const state = { state: 'running', instanceType: types[one.role] ?? 'm6i.large' };
@@ -35,15 +37,25 @@ function exampleZone(): string {
   const reach = { publicIps: ['203.0.113.10'], leavesBy: { a: '203.0.113.20' } };
   const addresses = { ...reachOf(manifest), ...reach };
   const service = (name: string, instances: string, count: number, url: string) => ({
-    ...{ service: name, instances, version: '8f1c2ab0', count, ready: count, urls: [url] },
+    service: name,
+    instances,
+    version: '8f1c2ab0',
+    count,
+    ready: count,
+    urls: [url],
   });
   const overview: ZoneOverview = {
-    ...{ health: 'healthy', versions: { kubernetes: '1.36.3' }, addresses, machines },
+    health: 'healthy',
+    versions: { kubernetes: '1.36.3' },
+    addresses,
+    machines,
     services: [
       service('web', 'web@6…10', 5, `http://${addresses.name}/web/`),
       service('shop', 'shop@1…3', 3, 'http://shop.example.com/'),
     ],
-    ...{ backups: { last: null, proven: null }, operations: [], unseen: [] },
+    backups: { last: null, proven: null },
+    operations: [],
+    unseen: [],
   };
   return drawZone(manifest, overview);
 }

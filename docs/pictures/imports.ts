@@ -28,7 +28,9 @@ export const readFiles = (): readonly string[] =>
 export const readImports = (): readonly Import[] =>
   readFiles().flatMap((from) =>
     [...readFileSync(join(ROOT, from), 'utf8').matchAll(IMPORT)].map(([, type, path = '']) => ({
-      ...{ from, to: join(from, '..', path), typeOnly: type !== undefined },
+      from,
+      to: join(from, '..', path),
+      typeOnly: type !== undefined,
     })),
   );
 

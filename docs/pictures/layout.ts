@@ -20,30 +20,40 @@ interface Place {
 const FLOORS: readonly Readonly<Partial<Record<Room, Place>>>[] = [
   {
     clients: {
-      ...{ from: 0, to: 77, tint: '#dbeafe' },
+      from: 0,
+      to: 77,
+      tint: '#dbeafe',
       what: 'How people ask: requests, and the command line, Slack and schedules that render them.',
     },
   },
   {
     workflows: {
-      ...{ from: 25, to: 52, tint: '#ede9fe' },
+      from: 25,
+      to: 52,
+      tint: '#ede9fe',
       what: 'Decide and remember. Deterministic: no clock, no network.',
     },
     workers: {
-      ...{ from: 55, to: 71, tint: '#f1f5f9' },
+      from: 55,
+      to: 71,
+      tint: '#f1f5f9',
       what: 'The processes that run workflows and activities.',
     },
   },
   {
     activities: {
-      ...{ from: 25, to: 58, tint: '#dcfce7' },
+      from: 25,
+      to: 58,
+      tint: '#dcfce7',
       what: 'Look at clouds and clusters, and change them. Plans are made here, too.',
     },
     connections: { from: 66, to: 77, tint: '#dbeafe', what: 'How to reach a server.' },
   },
   {
     sandbox: {
-      ...{ from: 0, to: 18, tint: '#f1f5f9' },
+      from: 0,
+      to: 18,
+      tint: '#f1f5f9',
       what: 'A small data centre on one computer.',
     },
     machine: { from: 20, to: 58, tint: '#dcfce7', what: 'The text that machines are made of.' },
@@ -59,7 +69,9 @@ const FLOORS: readonly Readonly<Partial<Record<Room, Place>>>[] = [
   },
   {
     domain: {
-      ...{ from: 0, to: 100, tint: '#fef3c7' },
+      from: 0,
+      to: 100,
+      tint: '#fef3c7',
       what: 'What all of them know without asking anyone: schemas, names, rules, plans. Everybody imports it; it imports nobody.',
     },
   },

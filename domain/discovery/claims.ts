@@ -34,9 +34,14 @@ const PORTS: Readonly<Record<number, string>> = {
   80: 'the router’s own, by host name and path',
   443: 'the router’s own, by host name and path',
   6443: 'that of the way to the API servers',
-  ...{ 2379: 'that of etcd', 2380: 'that of etcd', 2389: 'that of discovery', 2390: 'that of discovery' },
-  ...{ 10_248: 'that of the kubelet', 10_250: 'that of the kubelet' },
-  ...{ 10_249: 'that of kube-proxy', 10_256: 'that of kube-proxy' },
+  2379: 'that of etcd',
+  2380: 'that of etcd',
+  2389: 'that of discovery',
+  2390: 'that of discovery',
+  10_248: 'that of the kubelet',
+  10_250: 'that of the kubelet',
+  10_249: 'that of kube-proxy',
+  10_256: 'that of kube-proxy',
   9100: 'that of what measures the machine',
 };
 

@@ -132,7 +132,9 @@ function viewOf(
 ): ServiceView {
   const hosts = Object.fromEntries([...claims].map(([number, { address }]) => [number, address]));
   return {
-    ...{ scheme, names: publicNames.toSorted(), hosts },
+    scheme,
+    names: publicNames.toSorted(),
+    hosts,
     ...(hostPort === undefined ? {} : { hostPort }),
     ...(signIn && { signIn }),
   };

@@ -50,7 +50,8 @@ export function accountStack(spec: AccountSpec): StackTemplate {
     Description: `What zonewright needs for the environment ${spec.domain}`,
     Parameters: {
       [TRUSTED]: {
-        ...{ Type: 'CommaDelimitedList', Default: '' },
+        Type: 'CommaDelimitedList',
+        Default: '',
         Description: 'ARNs of who may take on the roles of workers, beside EC2 instances',
       },
     },
@@ -74,13 +75,16 @@ const store = ({ bucket, region }: AccountSpec): Record<string, StackResource> =
   const arn = `arn:${partitionOf(region)}:s3:::${bucket}`;
   return {
     Store: {
-      ...{ Type: 'AWS::S3::Bucket', ...KEPT },
+      Type: 'AWS::S3::Bucket',
+      ...KEPT,
       Properties: {
         BucketName: bucket,
         VersioningConfiguration: { Status: 'Enabled' },
         PublicAccessBlockConfiguration: {
-          ...{ BlockPublicAcls: true, IgnorePublicAcls: true },
-          ...{ BlockPublicPolicy: true, RestrictPublicBuckets: true },
+          BlockPublicAcls: true,
+          IgnorePublicAcls: true,
+          BlockPublicPolicy: true,
+          RestrictPublicBuckets: true,
         },
         BucketEncryption: {
           ServerSideEncryptionConfiguration: [
@@ -90,14 +94,18 @@ const store = ({ bucket, region }: AccountSpec): Record<string, StackResource> =
       },
     },
     StorePolicy: {
-      ...{ Type: 'AWS::S3::BucketPolicy', ...KEPT },
+      Type: 'AWS::S3::BucketPolicy',
+      ...KEPT,
       Properties: {
         Bucket: { Ref: 'Store' },
         PolicyDocument: {
           Version: '2012-10-17',
           Statement: [
             {
-              ...{ Effect: 'Deny', Principal: '*', Action: 's3:*', Resource: [arn, `${arn}/*`] },
+              Effect: 'Deny',
+              Principal: '*',
+              Action: 's3:*',
+              Resource: [arn, `${arn}/*`],
               Condition: { Bool: { 'aws:SecureTransport': 'false' } },
             },
           ],
@@ -109,17 +117,19 @@ const store = ({ bucket, region }: AccountSpec): Record<string, StackResource> =
 
 const sealingKey = (): Record<string, StackResource> => ({
   SealingKey: {
-    ...{ Type: 'AWS::KMS::Key', ...KEPT },
+    Type: 'AWS::KMS::Key',
+    ...KEPT,
     Properties: { Description: 'Seals secrets of zones', EnableKeyRotation: true },
   },
   SealingKeyAlias: {
-    ...{ Type: 'AWS::KMS::Alias', ...KEPT },
+    Type: 'AWS::KMS::Alias',
+    ...KEPT,
     Properties: { AliasName: SEALING_KEY, TargetKeyId: { Ref: 'SealingKey' } },
   },
 });
 
 const hostedZone = ({ domain }: AccountSpec): Record<string, StackResource> => ({
-  Domain: { ...{ Type: 'AWS::Route53::HostedZone', ...KEPT }, Properties: { Name: domain } },
+  Domain: { Type: 'AWS::Route53::HostedZone', ...KEPT, Properties: { Name: domain } },
 });
 
 /** `zone-proxy` is `ZoneProxy`: names within a template are letters and digits. */

@@ -27,7 +27,8 @@ export function workerPolicy(host: PolicyHost, place: PolicyPlace): Policy {
     JSON.stringify(reachOf(action, host, place)),
   );
   const allowed = [...reaches].map(([reach, Action]): PolicyStatement => ({
-    ...{ Effect: 'Allow', Action: Action.toSorted() },
+    Effect: 'Allow',
+    Action: Action.toSorted(),
     ...(JSON.parse(reach) as Reach),
   }));
   return {
@@ -74,7 +75,9 @@ const neverByMachines = ({ region, bucket }: PolicyPlace): PolicyStatement => ({
 });
 
 const tagsAtCreation = (place: PolicyPlace): PolicyStatement => ({
-  ...{ Effect: 'Allow', Action: ['ec2:CreateTags'], ...MACHINERY(place) },
+  Effect: 'Allow',
+  Action: ['ec2:CreateTags'],
+  ...MACHINERY(place),
   Condition: { Null: { 'ec2:CreateAction': 'false' } },
 });
 
@@ -105,9 +108,15 @@ const ALSO: Readonly<Record<PolicyHost, readonly string[]>> = {
   keeper: ['s3:GetObject', 's3:PutObject', 's3:DeleteObjectVersion', 's3:ListBucket'],
   'zone-proxy': ['s3:GetObject', 's3:ListBucket'],
   zone: [
-    ...['s3:GetObject', 's3:GetObjectVersion', 's3:PutObject', 's3:AbortMultipartUpload', ...PULLING],
+    's3:GetObject',
+    's3:GetObjectVersion',
+    's3:PutObject',
+    's3:AbortMultipartUpload',
+    ...PULLING,
     // For certificates by DNS.
-    ...['route53:ListHostedZonesByName', 'route53:ListResourceRecordSets', 'route53:GetChange'],
+    'route53:ListHostedZonesByName',
+    'route53:ListResourceRecordSets',
+    'route53:GetChange',
     'route53:ChangeResourceRecordSets',
   ],
 };

@@ -22,8 +22,17 @@ export const CLEANED = [
 
 /** Written by the builder itself, or anew at each boot; of folders all that is in them. */
 const ANEW = [
-  ...['/etc/machine-id', '/etc/hostname', '/var/lib/dbus/machine-id', '/etc/zonewright/image.json'],
-  ...['/dev', '/proc', '/run', '/sys', '/tmp', '/var/lock', '/var/run'],
+  '/etc/machine-id',
+  '/etc/hostname',
+  '/var/lib/dbus/machine-id',
+  '/etc/zonewright/image.json',
+  '/dev',
+  '/proc',
+  '/run',
+  '/sys',
+  '/tmp',
+  '/var/lock',
+  '/var/run',
 ];
 
 const REMOVED = new RegExp(`^(${[...CLEANED, ...ANEW].map(asExpression).join('|')})(/|$)`);

@@ -122,8 +122,12 @@ function expectation(issue: z.core.$ZodIssue, value?: unknown): string {
 
 /** Words that YAML 1.1 took for true and false. */
 const OLD_BOOLEANS: Readonly<Record<string, boolean>> = {
-  ...{ yes: true, on: true, y: true },
-  ...{ no: false, off: false, n: false },
+  yes: true,
+  on: true,
+  y: true,
+  no: false,
+  off: false,
+  n: false,
 };
 
 const TYPES: Readonly<Record<string, string>> = {

@@ -77,8 +77,13 @@ export const keeperId = (zone: string): string => `keeper-${zone}`;
 
 /** A zone that nobody has held yet. */
 export const unheld = (zone: string): Holding => ({
-  ...{ zone, epoch: 1, number: 0, operation: '' },
-  ...{ since: '', turns: 0, holders: [] },
+  zone,
+  epoch: 1,
+  number: 0,
+  operation: '',
+  since: '',
+  turns: 0,
+  holders: [],
 });
 
 export const isHeld = ({ operation }: Pick<Holding, 'operation'>): boolean => operation !== '';
@@ -179,7 +184,10 @@ export const inOrder = (requests: readonly AdmissionRequest[]): AdmissionRequest
 
 /** @param turn of whom the fence is; none for who holds the whole zone */
 export const fenceOf = ({ zone, epoch, number, operation }: Holding, turn?: Turn): Fence => ({
-  ...{ zone, epoch, number, operation },
+  zone,
+  epoch,
+  number,
+  operation,
   ...(turn === undefined ? {} : { turn }),
 });
 

@@ -43,7 +43,10 @@ export function certificateProfiles(
   const servers = { director: directorDrafts, worker: workerDrafts, border: () => ({}) }[facts.role](facts);
   const drafts: Readonly<Record<string, Draft>> = { ...servers, ...agentDrafts(facts, agents) };
   return Object.entries(drafts).map(([id, draft]) => ({
-    ...{ id, dnsNames: [], ipAddresses: [], lifetimeDays: YEAR },
+    id,
+    dnsNames: [],
+    ipAddresses: [],
+    lifetimeDays: YEAR,
     ...draft,
   }));
 }

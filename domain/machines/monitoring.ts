@@ -88,7 +88,9 @@ const prometheus = {
   settings: MONITORING,
   certificates: {
     monitor: ({ instanceId }: AgentHost) => ({
-      ...{ authority: 'kubernetes', commonName: `zonewright:monitor:${instanceId}`, organization: READERS },
+      authority: 'kubernetes',
+      commonName: `zonewright:monitor:${instanceId}`,
+      organization: READERS,
     }),
   },
   unit: {

@@ -5,15 +5,21 @@ import { resource } from './resource.ts';
 export const BALANCER_PREFIX = 'zw-';
 
 const OF_BALANCERS = [
-  ...[
-    'DescribeLoadBalancers',
-    'DescribeListeners',
-    'DescribeTargetGroups',
-    'DescribeTargetHealth',
-    'DescribeTags',
-  ],
-  ...['CreateLoadBalancer', 'CreateTargetGroup', 'CreateListener', 'AddTags', 'ModifyTargetGroupAttributes'],
-  ...['RegisterTargets', 'DeregisterTargets', 'DeleteListener', 'DeleteTargetGroup', 'DeleteLoadBalancer'],
+  'DescribeLoadBalancers',
+  'DescribeListeners',
+  'DescribeTargetGroups',
+  'DescribeTargetHealth',
+  'DescribeTags',
+  'CreateLoadBalancer',
+  'CreateTargetGroup',
+  'CreateListener',
+  'AddTags',
+  'ModifyTargetGroupAttributes',
+  'RegisterTargets',
+  'DeregisterTargets',
+  'DeleteListener',
+  'DeleteTargetGroup',
+  'DeleteLoadBalancer',
 ];
 
 /** A network load balancer that faces the internet, with a listener and a target group for each TCP port. */

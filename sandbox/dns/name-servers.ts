@@ -71,7 +71,9 @@ export class NameServers {
     const { store } = this.#route53;
     const files = renderFiles(
       {
-        ...{ zones: store.served(), sets: [...store.sets.values()], domains: this.#domains },
+        zones: store.served(),
+        sets: [...store.sets.values()],
+        domains: this.#domains,
         choose: this.#weights.choose,
       },
       this.#folder,

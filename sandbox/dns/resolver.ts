@@ -28,7 +28,9 @@ export async function startResolver(
   };
   write();
   const server = new NamespaceServer({
-    ...{ name: 'unbound', command: unbound, namespace },
+    name: 'unbound',
+    command: unbound,
+    namespace,
     args: ['-d', '-p', '-c', join(folder, 'unbound.conf')],
     ready: /start of service/,
   });

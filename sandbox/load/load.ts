@@ -119,7 +119,8 @@ class Running {
       const call = (ca === undefined ? request : requestTls)(
         url,
         {
-          ...{ agent: this.#agent, headers: host === undefined ? {} : { host } },
+          agent: this.#agent,
+          headers: host === undefined ? {} : { host },
           ...(lookup === undefined ? {} : { lookup }),
         },
         (answer) => {

@@ -67,13 +67,15 @@ suite('cleaning up after operations that were cut off', () => {
   async function bakeUntilItWaits(): Promise<WorkflowHandle> {
     const digest = 'a'.repeat(64);
     const content = {
-      ...{
-        accountId: ACCOUNT,
-        region: REGION,
-        sourceImageId: cloud.front.sourceImageId,
-      },
+      accountId: ACCOUNT,
+      region: REGION,
+      sourceImageId: cloud.front.sourceImageId,
       recipe: {
-        ...{ name: 'small', digest, archiveSha256: digest, architecture: 'x86_64', instanceType: 't3.small' },
+        name: 'small',
+        digest,
+        archiveSha256: digest,
+        architecture: 'x86_64',
+        instanceType: 't3.small',
         options: { encrypted: true, imdsV2Only: true },
       },
     } as const;

@@ -32,7 +32,9 @@ suite('what a cluster has made in the account', () => {
       body: {
         metadata: { name, annotations },
         spec: {
-          ...{ capacity: size, accessModes: ['ReadWriteOnce'], persistentVolumeReclaimPolicy: policy },
+          capacity: size,
+          accessModes: ['ReadWriteOnce'],
+          persistentVolumeReclaimPolicy: policy,
           csi: { driver: 'ebs.csi.aws.com', volumeHandle: `vol-${name}` },
           claimRef: { namespace, name: `claim-${name}` },
         },

@@ -7,7 +7,8 @@ const EVICTIONS = { apiGroups: [''], resources: ['pods/eviction'] };
 /** Pods whose names begin with "protected" may not be evicted; and of "somebody" one eviction is taken at a time. */
 const RULES = [
   {
-    ...{ apiVersion: 'admissionregistration.k8s.io/v1', kind: 'ValidatingAdmissionPolicy' },
+    apiVersion: 'admissionregistration.k8s.io/v1',
+    kind: 'ValidatingAdmissionPolicy',
     metadata: named('protected'),
     spec: {
       matchConstraints: { resourceRules: [{ ...EVICTIONS, apiVersions: ['v1'], operations: ['CREATE'] }] },
@@ -15,18 +16,21 @@ const RULES = [
     },
   },
   {
-    ...{ apiVersion: 'admissionregistration.k8s.io/v1', kind: 'ValidatingAdmissionPolicyBinding' },
+    apiVersion: 'admissionregistration.k8s.io/v1',
+    kind: 'ValidatingAdmissionPolicyBinding',
     metadata: named('protected'),
     spec: { policyName: 'protected', validationActions: ['Deny'] },
   },
   {
-    ...{ apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRoleBinding' },
+    apiVersion: 'rbac.authorization.k8s.io/v1',
+    kind: 'ClusterRoleBinding',
     metadata: named('somebody'),
     roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'cluster-admin' },
     subjects: [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'User', name: 'somebody' }],
   },
   {
-    ...{ apiVersion: 'flowcontrol.apiserver.k8s.io/v1', kind: 'PriorityLevelConfiguration' },
+    apiVersion: 'flowcontrol.apiserver.k8s.io/v1',
+    kind: 'PriorityLevelConfiguration',
     metadata: named('one-at-a-time'),
     spec: {
       type: 'Limited',
@@ -34,10 +38,12 @@ const RULES = [
     },
   },
   {
-    ...{ apiVersion: 'flowcontrol.apiserver.k8s.io/v1', kind: 'FlowSchema' },
+    apiVersion: 'flowcontrol.apiserver.k8s.io/v1',
+    kind: 'FlowSchema',
     metadata: named('one-at-a-time'),
     spec: {
-      ...{ matchingPrecedence: 2, priorityLevelConfiguration: named('one-at-a-time') },
+      matchingPrecedence: 2,
+      priorityLevelConfiguration: named('one-at-a-time'),
       rules: [
         {
           subjects: [{ kind: 'User', user: named('somebody') }],

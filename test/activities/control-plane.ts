@@ -72,7 +72,9 @@ export async function startControlPlane(): Promise<ControlPlane> {
     },
     asSomebody: {
       server: `https://127.0.0.1:${api}`,
-      ...{ caFile: files.ca, certFile: files.somebodyCert, keyFile: files.somebodyKey },
+      caFile: files.ca,
+      certFile: files.somebodyCert,
+      keyFile: files.somebodyKey,
     },
     stop: async () => {
       // The API server first: without etcd it waits a minute for it.

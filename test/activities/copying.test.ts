@@ -24,9 +24,14 @@ test('a snapshot that is too large for one call is copied in parts, once, and no
     new PutObjectCommand({ Bucket: bucket, Key: 'a large/one', Body }),
   );
   const plan = {
-    ...{ bucket, from: { key: 'a large/one', versionId }, bytes: Body.length, bumpRevision: 7 },
+    bucket,
+    from: { key: 'a large/one', versionId },
+    bytes: Body.length,
+    bumpRevision: 7,
     sha256: createHash('sha256').update(Body).digest('hex'),
-    ...{ roleId: 'AROA1', instanceId: 'i-1', storePrefix: '' },
+    roleId: 'AROA1',
+    instanceId: 'i-1',
+    storePrefix: '',
   };
   const { signal } = new AbortController();
   const inOneCall = snapshotCopyEffect({ s3 }, { bucket }).create(plan, { tags: {}, signal } as never);

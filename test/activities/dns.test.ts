@@ -62,7 +62,7 @@ suite('DNS checks', () => {
 
   test('a delegation is what the parent itself refers to, in whatever order', async () => {
     await serve(SERVERS);
-    assert.deepEqual(await delegated([...SERVERS.toReversed()].map((name) => `${name.toUpperCase()}.`)), {
+    assert.deepEqual(await delegated(SERVERS.toReversed().map((name) => `${name.toUpperCase()}.`)), {
       parent: 'prod.example.com',
       nameServers: SERVERS,
     });

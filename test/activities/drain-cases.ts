@@ -58,7 +58,8 @@ export const DRAIN_CASES: readonly DrainCase[] = [
   },
   {
     when: 'it came to a node that takes no pods, and would come again',
-    ...{ pods: { stubborn: {} }, cordonedAt: '2020-01-01T00:00:00.000Z' },
+    pods: { stubborn: {} },
+    cordonedAt: '2020-01-01T00:00:00.000Z',
     then: { stubborn: 'untouched' },
   },
 
@@ -81,29 +82,37 @@ export const DRAIN_CASES: readonly DrainCase[] = [
   },
   {
     when: 'budgets are skipped, and it may take ten minutes',
-    ...{ pods: { slow: { graceSeconds: 600 } }, budgets: { b: {} }, skipBudgets: true },
+    pods: { slow: { graceSeconds: 600 } },
+    budgets: { b: {} },
+    skipBudgets: true,
     then: { slow: 'ending' },
   },
 
   // One budget.
   {
     when: 'its budget lets one go',
-    ...{ pods: { web: {} }, budgets: { b: { status: { disruptionsAllowed: 1 } } } },
+    pods: { web: {} },
+    budgets: { b: { status: { disruptionsAllowed: 1 } } },
     then: { web: 'gone' },
   },
   { when: 'its budget lets none go', pods: { web: {} }, budgets: { b: {} }, then: { web: NEEDS } },
   {
     when: 'its budget lets none go, and another has none',
-    ...{ pods: { web: {}, free: { labels: { app: 'free' } } }, budgets: { b: {} } },
+    pods: { web: {}, free: { labels: { app: 'free' } } },
+    budgets: { b: {} },
     then: { web: NEEDS, free: 'gone' },
   },
   {
     when: 'its budget is skipped',
-    ...{ pods: { web: {} }, budgets: { b: {} }, skipBudgets: true, then: { web: 'gone' } },
+    pods: { web: {} },
+    budgets: { b: {} },
+    skipBudgets: true,
+    then: { web: 'gone' },
   },
   {
     when: 'its budget was changed a moment ago',
-    ...{ pods: { web: {} }, budgets: { b: { status: { observedGeneration: 0, disruptionsAllowed: 1 } } } },
+    pods: { web: {} },
+    budgets: { b: { status: { observedGeneration: 0, disruptionsAllowed: 1 } } },
     then: { web: 'The disruption budget b is still being processed by the server.' },
   },
   {
@@ -114,8 +123,11 @@ export const DRAIN_CASES: readonly DrainCase[] = [
         status: {
           conditions: [
             {
-              ...{ type: 'DisruptionAllowed', status: 'False', reason: 'SyncFailed' },
-              ...{ message: 'found no controllers for pod "web"', lastTransitionTime: new Date() },
+              type: 'DisruptionAllowed',
+              status: 'False',
+              reason: 'SyncFailed',
+              message: 'found no controllers for pod "web"',
+              lastTransitionTime: new Date(),
             },
           ],
         },
@@ -127,7 +139,9 @@ export const DRAIN_CASES: readonly DrainCase[] = [
   },
   {
     when: 'its budget selects all pods',
-    ...{ pods: { web: {} }, budgets: { b: { spec: { selector: {} } } }, then: { web: NEEDS } },
+    pods: { web: {} },
+    budgets: { b: { spec: { selector: {} } } },
+    then: { web: NEEDS },
   },
   {
     when: 'its budget selects by expressions',
@@ -141,24 +155,32 @@ export const DRAIN_CASES: readonly DrainCase[] = [
   // Pods that are not ready.
   {
     when: 'it crashes, and its budget frees what is not ready',
-    ...{ pods: { web: { ready: false } }, budgets: { b: AT_ONCE }, then: { web: 'gone' } },
+    pods: { web: { ready: false } },
+    budgets: { b: AT_ONCE },
+    then: { web: 'gone' },
   },
   {
     when: 'it is ready, and its budget frees what is not',
-    ...{ pods: { web: {} }, budgets: { b: AT_ONCE }, then: { web: NEEDS } },
+    pods: { web: {} },
+    budgets: { b: AT_ONCE },
+    then: { web: NEEDS },
   },
   {
     when: 'it crashes, and enough others are healthy',
-    ...{ pods: { web: { ready: false } }, budgets: { b: {} }, then: { web: 'gone' } },
+    pods: { web: { ready: false } },
+    budgets: { b: {} },
+    then: { web: 'gone' },
   },
   {
     when: 'it crashes, and too few others are healthy',
-    ...{ pods: { web: { ready: false } }, budgets: { b: { status: { currentHealthy: 0 } } } },
+    pods: { web: { ready: false } },
+    budgets: { b: { status: { currentHealthy: 0 } } },
     then: { web: 'The disruption budget b needs 1 healthy pods and has 0 currently' },
   },
   {
     when: 'it has not started',
-    ...{ pods: { web: { phase: 'Pending', ready: false } }, budgets: { a: {}, b: {} } },
+    pods: { web: { phase: 'Pending', ready: false } },
+    budgets: { a: {}, b: {} },
     then: { web: 'gone' },
   },
 
@@ -171,26 +193,36 @@ export const DRAIN_CASES: readonly DrainCase[] = [
   },
   {
     when: 'two budgets count it, and it crashes',
-    ...{ pods: { web: { ready: false } }, budgets: { a: AT_ONCE, b: AT_ONCE }, then: { web: SEVERAL } },
+    pods: { web: { ready: false } },
+    budgets: { a: AT_ONCE, b: AT_ONCE },
+    then: { web: SEVERAL },
   },
   {
     when: 'two budgets count it, and they are skipped',
-    ...{ pods: { web: {} }, budgets: { a: {}, b: {} }, skipBudgets: true, then: { web: 'gone' } },
+    pods: { web: {} },
+    budgets: { a: {}, b: {} },
+    skipBudgets: true,
+    then: { web: 'gone' },
   },
 
   // What only the API server knows.
   {
     when: 'a policy of the cluster protects it',
-    ...{ pods: { protected: {}, free: {} }, unforeseen: true },
+    pods: { protected: {}, free: {} },
+    unforeseen: true,
     then: { protected: 'it is protected', free: 'gone' },
   },
   {
     when: 'a policy of the cluster protects it from evictions, and it is deleted',
-    ...{ pods: { protected: {} }, skipBudgets: true, then: { protected: 'gone' } },
+    pods: { protected: {} },
+    skipBudgets: true,
+    then: { protected: 'gone' },
   },
   {
     when: 'its namespace is being deleted',
-    ...{ pods: { web: {} }, namespace: 'is being deleted', unforeseen: true },
+    pods: { web: {} },
+    namespace: 'is being deleted',
+    unforeseen: true,
     then: { web: 'is being terminated' },
   },
 ];

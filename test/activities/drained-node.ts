@@ -66,7 +66,8 @@ async function addBudget(
   await policy.createNamespacedPodDisruptionBudget({ namespace, body });
   const counts = { disruptionsAllowed: 0, currentHealthy: 1, desiredHealthy: 1, expectedPods: 1 };
   await policy.patchNamespacedPodDisruptionBudgetStatus({
-    ...{ name, namespace },
+    name,
+    namespace,
     body: { status: { observedGeneration: 1, ...counts, ...status } },
   });
 }

@@ -215,8 +215,12 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
       action: 'PutObject',
       params: { key: '*/invitation' },
       plan: (n) => ({
-        ...{ zone: 'zone03', id: `i-ffff00000000000${n}`, address: `192.168.0.${n}`, prefix: `host-${n}/` },
-        ...{ tokenSha256: '0'.repeat(64), expiresAt: '2100-01-01T00:00:00Z' },
+        zone: 'zone03',
+        id: `i-ffff00000000000${n}`,
+        address: `192.168.0.${n}`,
+        prefix: `host-${n}/`,
+        tokenSha256: '0'.repeat(64),
+        expiresAt: '2100-01-01T00:00:00Z',
       }),
     },
   ];

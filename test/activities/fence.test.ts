@@ -10,7 +10,9 @@ import { effectRunner, SETTINGS, someOwner } from './run-effect.ts';
 
 const signal = new AbortController().signal;
 const fenceOf = (zone: string, number: number): Fence => ({
-  ...{ zone, epoch: 1, number },
+  zone,
+  epoch: 1,
+  number,
   operation: `operation-${number}`,
 });
 

@@ -44,12 +44,10 @@ suite('names that are shared', () => {
   test('one record becomes two with weights, and one again', async () => {
     const names = effectRunner('environment-names', environmentNamesEffect(cloud.clients));
     const to = (zone: string, weight?: number) => ({
-      ...{
-        name: `*.${DOMAIN}`,
-        type: 'CNAME' as const,
-        ttlSeconds: 60,
-        values: [`border.${zone}.${DOMAIN}`],
-      },
+      name: `*.${DOMAIN}`,
+      type: 'CNAME' as const,
+      ttlSeconds: 60,
+      values: [`border.${zone}.${DOMAIN}`],
       ...(weight === undefined
         ? {}
         : { weighted: { identifier: zone, weight, healthCheckId: `check-${zone}` } }),
@@ -75,7 +73,9 @@ suite('names that are shared', () => {
 
 test('of weighted records one is answered that is healthy, and one without weight only where no other is', () => {
   const to = (identifier: string, weight: number): RecordSet => ({
-    ...{ name: '*.x.', type: 'CNAME', values: [identifier] },
+    name: '*.x.',
+    type: 'CNAME',
+    values: [identifier],
     weighted: { identifier, weight, healthCheckId: identifier },
   });
   const answered = (drawn: number, records: RecordSet[], ...ill: string[]) =>

@@ -58,8 +58,13 @@ suite('effects in a hostile account', () => {
     await make('role', { roleName: 'hostile', statements: [] });
     await make('instance-profile', { profileName: 'hostile', roleName: 'hostile' });
     const { id: instanceId } = await make('instance', {
-      ...{ imageId: cloud.front.sourceImageId, instanceType: 't3.small', subnetId, userData: '' },
-      ...{ securityGroupIds: [group.id], profileName: 'hostile', shutdownBehavior: 'stop' },
+      imageId: cloud.front.sourceImageId,
+      instanceType: 't3.small',
+      subnetId,
+      userData: '',
+      securityGroupIds: [group.id],
+      profileName: 'hostile',
+      shutdownBehavior: 'stop',
     });
     const image = { instanceId, imageName: 'hostile', description: 'test', lineage: {} };
     const { id: imageId } = await make('image', image);

@@ -54,31 +54,44 @@ export async function knownMachines(
     const input = {
       owner: someOwner('instance'),
       plan: {
-        ...{ imageId: cloud.front.sourceImageId, instanceType: 't3.medium', userData: '#cloud-config\n' },
-        ...{ subnetId: Subnet?.SubnetId ?? '', securityGroupIds: [GroupId], publicIp: false, privateIp },
-        ...{
-          profileName: name,
-          shutdownBehavior: 'stop' as const,
-          sourceDestCheck: true,
-          metadataHopLimit: 1,
-        },
+        imageId: cloud.front.sourceImageId,
+        instanceType: 't3.medium',
+        userData: '#cloud-config\n',
+        subnetId: Subnet?.SubnetId ?? '',
+        securityGroupIds: [GroupId],
+        publicIp: false,
+        privateIp,
+        profileName: name,
+        shutdownBehavior: 'stop' as const,
+        sourceDestCheck: true,
+        metadataHopLimit: 1,
       },
     };
     // EC2 sees a new profile only after a while.
     const instance = await untilSettled((attempt) => instances.create(input, { attempt }));
     note(instanceStep(`${role}-${slot}`), 'instance', instance);
     const facts = {
-      ...{ domain: manifest.domain, role, slot, instanceId: instance.id, privateIp },
+      domain: manifest.domain,
+      role,
+      slot,
+      instanceId: instance.id,
+      privateIp,
       serviceCidr: manifest.spec.kubernetes.serviceCidr,
     };
     machines.push({
       owner: {
         ...someOwner(certificatesStep(`${role}-${slot}`)),
-        ...{ zone: manifest.zone, operation },
+        zone: manifest.zone,
+        operation,
       },
       plan: {
-        ...{ bucket, storePrefix: '', authorities: `zones/${manifest.zone}/pki` },
-        ...{ roleId, instanceId: instance.id, role, facts },
+        bucket,
+        storePrefix: '',
+        authorities: `zones/${manifest.zone}/pki`,
+        roleId,
+        instanceId: instance.id,
+        role,
+        facts,
       },
     });
   }
@@ -134,7 +147,12 @@ export async function recordServices(
   const recorded = Object.entries(services).map(([name, instanceId]) => [
     name,
     {
-      ...{ spec, version: 'v', definition: { scheme: 'tcp', port: 80 }, generations: [], operation: 'o', at },
+      spec,
+      version: 'v',
+      definition: { scheme: 'tcp', port: 80 },
+      generations: [],
+      operation: 'o',
+      at,
       placement: { group: 'all', nodes: { 'worker-0': instanceId } },
       ...former,
     },

@@ -39,13 +39,11 @@ suite('a load balancer', () => {
     const vpcId = await make('vpc', { cidr });
     await make('internet-gateway', { vpcId });
     plan = {
-      ...{
-        name: 'zw-test',
-        vpcId,
-        ports: [80, 443],
-        targets: ['172.16.0.10', '172.16.0.11'],
-        showsClients: true,
-      },
+      name: 'zw-test',
+      vpcId,
+      ports: [80, 443],
+      targets: ['172.16.0.10', '172.16.0.11'],
+      showsClients: true,
       subnetIds: [await make('subnet', { vpcId, cidr, availabilityZone, reserved: borderRanges(cidr) })],
       securityGroupId: await make('security-group', { vpcId, groupName: 'test', description: 'test' }),
     };

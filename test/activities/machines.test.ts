@@ -261,7 +261,8 @@ suite('effects of machines', () => {
     const disk = {
       owner: someOwner('volume'),
       plan: {
-        ...{ availabilityZone: Subnets?.[0]?.AvailabilityZone ?? '', encrypted: true },
+        availabilityZone: Subnets?.[0]?.AvailabilityZone ?? '',
+        encrypted: true,
         volume: { sizeGib: 8, type: 'io2' as const, iops: 500 },
       },
     };
@@ -417,7 +418,9 @@ suite('effects of machines', () => {
     const { Subnets } = await ec2.send(new DescribeSubnetsCommand({ SubnetIds: [plan.subnetId] }));
     const { GroupId = '' } = await ec2.send(
       new CreateSecurityGroupCommand({
-        ...{ VpcId: Subnets?.[0]?.VpcId, GroupName: 'by-hand', Description: 'test' },
+        VpcId: Subnets?.[0]?.VpcId,
+        GroupName: 'by-hand',
+        Description: 'test',
       }),
     );
     await ec2.send(new ModifyInstanceAttributeCommand({ InstanceId: known.id, Groups: [GroupId] }));

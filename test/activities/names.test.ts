@@ -107,12 +107,10 @@ suite('effects of names', () => {
             Changes: Array.from({ length: count }, (_, at) => ({
               Action: 'CREATE',
               ResourceRecordSet: {
-                ...{
-                  Name: `r${at}.${domain}`,
-                  Type: 'A' as const,
-                  TTL: 60,
-                  ResourceRecords: [{ Value: value }],
-                },
+                Name: `r${at}.${domain}`,
+                Type: 'A' as const,
+                TTL: 60,
+                ResourceRecords: [{ Value: value }],
                 ...recordOf(at),
               },
             })),

@@ -137,7 +137,10 @@ suite('draining a node', () => {
     inActivity(
       () =>
         nodeActs({ ...plane.access, kubernetes: as })['node.drain']({
-          ...{ ...plan, uid, operation: 'remove-it.1', cordonedAt: new Date().toISOString() },
+          ...plan,
+          uid,
+          operation: 'remove-it.1',
+          cordonedAt: new Date().toISOString(),
           ...changes,
         }),
       { age },
@@ -245,7 +248,9 @@ suite('draining a node', () => {
       },
     };
     const three = {
-      ...{ when: '', budgets, then: {} },
+      when: '',
+      budgets,
+      then: {},
       pods: Object.fromEntries([1, 2, 3].map((number) => [`web-${number}`, { labels: numbered(number) }])),
     };
     /** What projector and router would write; the router is as far as it says, else up to date. */

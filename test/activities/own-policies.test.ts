@@ -54,7 +54,9 @@ test('a zone is made and unmade under the policies of its workers', async () => 
   const parent = new CreateHostedZoneCommand({ Name: domain, CallerReference: domain });
   const { HostedZone } = await cloud.front.route53.send(parent);
   const facts = {
-    ...{ accountId: ACCOUNT, bucket: place.bucket, imageId: cloud.front.sourceImageId },
+    accountId: ACCOUNT,
+    bucket: place.bucket,
+    imageId: cloud.front.sourceImageId,
     environmentHostedZoneId: HostedZone?.Id?.replace('/hostedzone/', '') ?? '',
   };
   const settings = { ...SETTINGS, bucket: place.bucket };

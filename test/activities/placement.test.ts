@@ -12,7 +12,8 @@ import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { effectRunner, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
 
 const workers = someWorkers(5).map((worker, slot) => ({
-  ...{ ...worker, instanceId: `i-0${slot}` },
+  ...worker,
+  instanceId: `i-0${slot}`,
   groups: slot < 4 ? ['front'] : [],
 }));
 const signal = new AbortController().signal;

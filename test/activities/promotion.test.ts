@@ -25,7 +25,9 @@ import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './r
 const DOMAIN = 'prod.example.com';
 const signal = new AbortController().signal;
 const leading = (zone: string): DnsRecord => ({
-  ...{ name: `*.${DOMAIN}`, type: 'CNAME', ttlSeconds: 60 },
+  name: `*.${DOMAIN}`,
+  type: 'CNAME',
+  ttlSeconds: 60,
   values: [`border.${zone}.${DOMAIN}`],
 });
 const apex: DnsRecord = { name: DOMAIN, type: 'A', ttlSeconds: 60, values: ['192.0.2.1'] };
@@ -100,7 +102,10 @@ suite('promotion', () => {
     const note = (operation: string, zone: string) =>
       inActivity(() =>
         environmentActs(cloud.clients)['environment.note']({
-          ...{ bucket, operation, promoted: 'zone02', promotion: { zone, operation } },
+          bucket,
+          operation,
+          promoted: 'zone02',
+          promotion: { zone, operation },
           updatedAt: '2026-01-01T00:00:00.000Z',
         }),
       );

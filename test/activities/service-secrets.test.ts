@@ -141,8 +141,11 @@ suite('secrets of services', () => {
     const { manifest } = await mustReadManifest(cloud.clients.s3, { bucket, key: manifestKey(ZONE) }, signal);
     const labels = { 'topology.kubernetes.io/zone': cloud.zoneA };
     const admission = {
-      ...{ step: 'machines/worker-0/admission', kind: 'node-admission', owner: someOwner('admission') },
-      ...{ plan: { instanceId: worker.plan.instanceId, labels }, ref: { id: 'node' } },
+      step: 'machines/worker-0/admission',
+      kind: 'node-admission',
+      owner: someOwner('admission'),
+      plan: { instanceId: worker.plan.instanceId, labels },
+      ref: { id: 'node' },
     };
     await put(manifestKey(ZONE), JSON.stringify({ ...manifest, made: [...manifest.made, admission] }));
   }

@@ -60,7 +60,13 @@ suite('services on a real API server and etcd', () => {
   const checks = () => looking(serviceLooks(briefly()));
   const acts = () => serviceActs(briefly());
   const planOf = (service: string, generation: number, first: number, keep = 0) => ({
-    ...{ service, generation, version, first, count: 2, keep, drainSeconds: 60 },
+    service,
+    generation,
+    version,
+    first,
+    count: 2,
+    keep,
+    drainSeconds: 60,
     object: JSON.parse(JSON.stringify(statefulSet({ service, generation, version, first, shape }))) as never,
   });
   const generations = () =>
@@ -108,7 +114,9 @@ suite('services on a real API server and etcd', () => {
         body: { metadata: { name, labels }, spec: { containers } },
       });
       const status = {
-        ...{ phase: 'Running', podIP: `10.0.0.${number}`, podIPs: [{ ip: `10.0.0.${number}` }] },
+        phase: 'Running',
+        podIP: `10.0.0.${number}`,
+        podIPs: [{ ip: `10.0.0.${number}` }],
         conditions: [{ type: 'ContainersReady', status: isUp ? 'True' : 'False' }],
       };
       await api().core.patchNamespacedPodStatus({ name, namespace: NAMESPACE, body: { status } });
@@ -235,7 +243,7 @@ suite('services on a real API server and etcd', () => {
   test('old instances are withdrawn only when enough others are routed, and come back the same way', async () => {
     await generations().create({ owner: someOwner('services/c/g1'), plan: planOf('c', 1, 1) });
     await makePods('c', 1, [1, 2]);
-    const plan = { ...{ service: 'c', generation: 1, first: 1, count: 2 }, keep: 2, announced: 2 };
+    const plan = { service: 'c', generation: 1, first: 1, count: 2, keep: 2, announced: 2 };
     const input = { owner: someOwner('services/c/g1/withdrawal'), plan };
     await route('c', [1, 2, 3]);
     await assert.rejects(withdrawals().create(input), /waiting until 2 other instances/);
@@ -268,10 +276,10 @@ suite('services on a real API server and etcd', () => {
     await route('d', [1, 2, 3, 4]);
     const input = {
       owner: someOwner('services/d/g1/stop'),
-      plan: { ...{ service: 'd', generation: 1, first: 1, count: 2 }, up: 2 },
+      plan: { service: 'd', generation: 1, first: 1, count: 2, up: 2 },
     };
     await assert.rejects(shrinks().create(input), /Cannot stop d@1, d@2: still announced/);
-    const withdrawal = { ...{ service: 'd', generation: 1, first: 1, count: 2 }, keep: 2, announced: 2 };
+    const withdrawal = { service: 'd', generation: 1, first: 1, count: 2, keep: 2, announced: 2 };
     await withdrawals().create({ owner: someOwner('services/d/g1/withdrawal'), plan: withdrawal });
     await assert.rejects(shrinks().create(input), /still announced/);
     await route('d', [3, 4]);
@@ -416,7 +424,11 @@ suite('services on a real API server and etcd', () => {
       ]);
     };
     const at = (workerPort: number) => ({
-      ...{ scheme: 'tcp' as const, publicNames: [], port: 80, drainSeconds: 60, workerPort },
+      scheme: 'tcp' as const,
+      publicNames: [],
+      port: 80,
+      drainSeconds: 60,
+      workerPort,
     });
     await addWorker('early', '172.31.0.1');
     const first = {

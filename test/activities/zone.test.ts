@@ -163,7 +163,8 @@ suite('what the worker of a zone does', () => {
     const template = { metadata: { labels: selector.matchLabels }, spec: { containers } };
     const objects = [
       {
-        ...{ apiVersion: 'apiextensions.k8s.io/v1', kind: 'CustomResourceDefinition' },
+        apiVersion: 'apiextensions.k8s.io/v1',
+        kind: 'CustomResourceDefinition',
         metadata: { name: 'widgets.example.com' },
         spec: { group: 'example.com', scope: 'Cluster', names, versions },
       },

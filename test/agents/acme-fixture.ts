@@ -27,8 +27,12 @@ export async function serverPair(
   const path = `/pki/${dnsNames[0]}`;
   const key = await ensureKey(files, path, 'root');
   const profile = {
-    ...{ id: 'server', commonName: dnsNames[0] ?? '', usages: ['server'] as const, lifetimeDays: 1 },
-    ...{ dnsNames, ipAddresses },
+    id: 'server',
+    commonName: dnsNames[0] ?? '',
+    usages: ['server'] as const,
+    lifetimeDays: 1,
+    dnsNames,
+    ipAddresses,
   } satisfies Partial<CertificateProfile>;
   const signing = { profile, authority, notBefore: new Date(Date.now() - 60_000), serial: newSerial() };
   const cert = signCsr({ ...signing, csrPem: signingRequest(key, 'server') });
@@ -64,8 +68,12 @@ export class TestAcme {
     const { path } = await serverPair(files, own, ['localhost']);
     const [port, management, dns] = [await freePort(), await freePort(), await freePort()];
     const pebble = {
-      ...{ listenAddress: `127.0.0.1:${port}`, managementListenAddress: `127.0.0.1:${management}` },
-      ...{ certificate: `${path}.crt`, privateKey: `${path}.key`, httpPort, tlsPort: 1 },
+      listenAddress: `127.0.0.1:${port}`,
+      managementListenAddress: `127.0.0.1:${management}`,
+      certificate: `${path}.crt`,
+      privateKey: `${path}.key`,
+      httpPort,
+      tlsPort: 1,
       certificateValidityPeriod: seconds,
     };
     writeFileSync(join(acme.folder, 'pebble.json'), JSON.stringify({ pebble }));

@@ -246,7 +246,11 @@ function insideNamespace(): void {
         days,
       ).certificates;
       const profiles = certificateProfiles({
-        ...{ domain: DOMAIN, role: 'director', slot: 0, instanceId: facts.instanceId, privateIp: PRIVATE_IP },
+        domain: DOMAIN,
+        role: 'director',
+        slot: 0,
+        instanceId: facts.instanceId,
+        privateIp: PRIVATE_IP,
         serviceCidr: SERVICE_CIDR,
       });
       const kept = profiles.filter(({ neededUntil }) => neededUntil === undefined);

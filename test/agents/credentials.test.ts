@@ -54,7 +54,11 @@ beforeEach((context) => {
 
 const withStore = (files = root.files) =>
   new ServiceCredentials({
-    ...{ files, store, domain: DOMAIN, host, endpoints: ['https://172.16.0.70:2389'] },
+    files,
+    store,
+    domain: DOMAIN,
+    host,
+    endpoints: ['https://172.16.0.70:2389'],
     pods: { all: () => pods, isKnown: true },
   });
 

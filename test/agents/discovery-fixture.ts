@@ -82,14 +82,18 @@ export class TestDiscovery {
     const endpoint = `https://127.0.0.1:${client}`;
     let pair = '';
     const flags = (folder: string) => [
-      ...['--name=director-0', `--data-dir=${folder}/member`, '--client-cert-auth', '--log-level=error'],
-      ...[`--listen-client-urls=${endpoint}`, `--advertise-client-urls=${endpoint}`],
-      ...[
-        `--listen-peer-urls=http://127.0.0.1:${peer}`,
-        `--initial-advertise-peer-urls=http://127.0.0.1:${peer}`,
-      ],
-      ...[`--initial-cluster=director-0=http://127.0.0.1:${peer}`, `--trusted-ca-file=${caFile}`],
-      ...[`--cert-file=${folder}/server.crt`, `--key-file=${folder}/server.key`],
+      '--name=director-0',
+      `--data-dir=${folder}/member`,
+      '--client-cert-auth',
+      '--log-level=error',
+      `--listen-client-urls=${endpoint}`,
+      `--advertise-client-urls=${endpoint}`,
+      `--listen-peer-urls=http://127.0.0.1:${peer}`,
+      `--initial-advertise-peer-urls=http://127.0.0.1:${peer}`,
+      `--initial-cluster=director-0=http://127.0.0.1:${peer}`,
+      `--trusted-ca-file=${caFile}`,
+      `--cert-file=${folder}/server.crt`,
+      `--key-file=${folder}/server.key`,
     ];
     const made = new TestDiscovery(endpoint, flags, caFile, sign);
     pair = await made.#sign('director', 'i-0d00000000000000d', 'discovery-server');

@@ -78,9 +78,15 @@ test(
     });
 
     const pem = await orderCertificate({
-      ...{ host: `*.${DOMAIN}`, challenge: 'dns', region: REGION, contact: 'ops@example.test' },
-      ...{ directory: acme.directory, authority: acme.authority, accountKey: newAccountKey() },
-      ...{ program: await obtain('lego'), signal: new AbortController().signal },
+      host: `*.${DOMAIN}`,
+      challenge: 'dns',
+      region: REGION,
+      contact: 'ops@example.test',
+      directory: acme.directory,
+      authority: acme.authority,
+      accountKey: newAccountKey(),
+      program: await obtain('lego'),
+      signal: new AbortController().signal,
     });
     assert.equal(new X509Certificate(pem).subjectAltName, `DNS:*.${DOMAIN}`);
     const list = new ListResourceRecordSetsCommand({ HostedZoneId: Id });

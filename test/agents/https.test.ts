@@ -128,7 +128,11 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
     const { directory, authority: pebble } = acme!;
     const program = await obtain('lego');
     return {
-      ...{ instanceId, installed, domain: DOMAIN, publicDomain: DOMAIN, signal: stopping.signal },
+      instanceId,
+      installed,
+      domain: DOMAIN,
+      publicDomain: DOMAIN,
+      signal: stopping.signal,
       now: () => Date.now() + aheadMs,
       open: () => openDiscovery(access, routerKey(instanceId)),
       store: { get: (key) => store.get(key), put: (key, text) => store.putSealed(key, text) },
@@ -180,7 +184,8 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
         answer.on('end', () =>
           resolve({
             ...(answer.statusCode === undefined ? {} : { status: answer.statusCode }),
-            ...{ text, hsts: answer.headers['strict-transport-security'] },
+            text,
+            hsts: answer.headers['strict-transport-security'],
           }),
         );
       });

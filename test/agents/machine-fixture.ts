@@ -71,14 +71,12 @@ export const machineConfig = (role: MachineRole, directorIp = '172.16.0.70'): Ma
 /** Ids of the certificates that a machine of this role holds. */
 export const profileIds = (role: MachineRole): readonly string[] =>
   certificateProfiles({
-    ...{
-      domain: DOMAIN,
-      role,
-      slot: 0,
-      instanceId: 'i-0',
-      privateIp: '172.16.0.70',
-      serviceCidr: SERVICE_CIDR,
-    },
+    domain: DOMAIN,
+    role,
+    slot: 0,
+    instanceId: 'i-0',
+    privateIp: '172.16.0.70',
+    serviceCidr: SERVICE_CIDR,
   }).map(({ id }) => id);
 
 export const nodeFacts = (privateIp = '172.16.0.70'): NodeFacts => ({

@@ -51,9 +51,12 @@ suite('names of the zone', { timeout: 120_000 }, () => {
       `.:${world} {\n bind 127.0.0.1\n template IN A {\n answer "{{ .Name }} 60 IN A ${WORLD}"\n }\n}\n`,
     );
     const text = corefile({
-      ...{ address: '127.0.0.1', port, resolver: `127.0.0.1:${world}` },
+      address: '127.0.0.1',
+      port,
+      resolver: `127.0.0.1:${world}`,
       access: await discovery.access('border', BORDER, 'discovery-names'),
-      ...{ allow: ['good.evil.example'], deny: ['evil.example'] },
+      allow: ['good.evil.example'],
+      deny: ['evil.example'],
     });
     await serve('border', text);
     resolver.setServers([`127.0.0.1:${port}`]);

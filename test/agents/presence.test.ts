@@ -30,7 +30,11 @@ const podOf = ({
 }: Made = {}): Pod =>
   podSchema.parse({
     metadata: {
-      ...{ namespace: 'default', name, uid: 'u', resourceVersion: '1', labels: labels ?? LABELS },
+      namespace: 'default',
+      name,
+      uid: 'u',
+      resourceVersion: '1',
+      labels: labels ?? LABELS,
       ownerReferences: owner === '' ? [] : [{ kind: 'StatefulSet', name: owner, controller: true }],
       ...(leaving ? { deletionTimestamp: '2030-01-01T00:00:00Z' } : {}),
       ...(withdrawn ? { annotations: { 'zonewright.dev/withdrawn': 'roll-1' } } : {}),
@@ -106,12 +110,14 @@ suite('what processes of HAProxy route by', () => {
   });
 
   const process = (pid: string, servers: Readonly<Record<string, 'in' | number>> = {}): RouterProcess => ({
-    ...{ pid, description: 'x' },
+    pid,
+    description: 'x',
     servers: new Map(
       Object.entries(servers).map(([name, state]) => [
         name,
         {
-          ...{ address: '10.64.0.5:80', isOut: state !== 'in' },
+          address: '10.64.0.5:80',
+          isOut: state !== 'in',
           connections: state === 'in' ? 1 : state,
         },
       ]),

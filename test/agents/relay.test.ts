@@ -33,8 +33,12 @@ suite('a host', () => {
     const id = `i-ffff${String(++count).padStart(12, '0')}`;
     const hosts = effectRunner('host', hostEffect(cloud.clients, PLACE));
     const plan = {
-      ...{ id, zone: PLACE.zone, address: ADDRESS, prefix: `machines/ROLE:${id}/` },
-      ...{ tokenSha256: sha256Hex('token'), expiresAt: new Date(Date.now() + forMs).toISOString() },
+      id,
+      zone: PLACE.zone,
+      address: ADDRESS,
+      prefix: `machines/ROLE:${id}/`,
+      tokenSha256: sha256Hex('token'),
+      expiresAt: new Date(Date.now() + forMs).toISOString(),
     };
     const input = { owner: someOwner(), plan };
     const known = await hosts.create(input);

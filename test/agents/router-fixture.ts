@@ -92,7 +92,9 @@ export class TestBorder {
         servicesAuthority: join(https?.folder ?? this.folder, 'services-ca.crt'),
         file: this.file,
         haproxy: this.process,
-        ...{ settings, https, metrics },
+        settings,
+        https,
+        metrics,
       }),
     ]);
   }
@@ -101,10 +103,14 @@ export class TestBorder {
     const access = await this.#discovery.access('worker', WORKERS[worker].instanceId, 'discovery-node');
     const options = ofNode(nodeOf(worker), bind);
     await runRouter({
-      ...{ ...options, signal, file: this.file, haproxy: this.process },
+      ...options,
+      signal,
+      file: this.file,
+      haproxy: this.process,
       open: () => openDiscovery(access, options.key),
       settings: {
-        ...{ ...options.settings, httpPort: this.httpPort },
+        ...options.settings,
+        httpPort: this.httpPort,
         statsSocket: join(this.folder, 'stats.sock'),
       },
       servicesAuthority: join(this.folder, 'services-ca.crt'),

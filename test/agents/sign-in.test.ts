@@ -38,8 +38,11 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
   const { files, remove } = makeRoot(machineConfig('border'));
   const place = {
     ...SIGN_IN_PLACE,
-    ...{ proxy: files.at('/proxy.sock'), router: files.at('/router.sock') },
-    ...{ clientSecret: '/client', cookieSecret: '/cookies', authority: files.at('/authority.pem') },
+    proxy: files.at('/proxy.sock'),
+    router: files.at('/router.sock'),
+    clientSecret: '/client',
+    cookieSecret: '/cookies',
+    authority: files.at('/authority.pem'),
   };
   let [discovery, border, provider, echo]: [
     TestDiscovery?,
@@ -130,7 +133,9 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
   async function startProxy(): Promise<void> {
     const [clientSecret, cookieSecret] = [files.at(place.clientSecret), files.at(place.cookieSecret)];
     const settings = {
-      ...{ issuer: provider!.issuer, clientId: CLIENT.client_id, emailDomains: ['example.test'] },
+      issuer: provider!.issuer,
+      clientId: CLIENT.client_id,
+      emailDomains: ['example.test'],
       authority: authority.certificatePem,
     };
     const text = signInConfig(settings, { ...place, clientSecret, cookieSecret });
@@ -170,8 +175,11 @@ suite('services for people who are signed in', { timeout: 540_000 }, () => {
     const person = await alice();
     const cookie = `${person.cookies(STAFF)}; own=1`;
     const forged = {
-      ...{ 'x-forwarded-user': 'root', 'x-forwarded-email': 'root@example.test', x_forwarded_email: 'root' },
-      ...{ 'x-forwarded-for': '10.9.9.9', 'x-zonewright-service': 'open' },
+      'x-forwarded-user': 'root',
+      'x-forwarded-email': 'root@example.test',
+      x_forwarded_email: 'root',
+      'x-forwarded-for': '10.9.9.9',
+      'x-zonewright-service': 'open',
     };
     const { text } = await person.ask(PAGE, { ...forged, cookie, connection: 'close, x-forwarded-email' });
     const headers = heard(text);

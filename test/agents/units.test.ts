@@ -71,15 +71,14 @@ function podFor(service: string, spec: ServiceSpec, uid: string, more: object = 
   const owner = { kind: 'StatefulSet', name: `${service}-g2`, controller: true };
   return podSchema.parse({
     metadata: {
-      ...{
-        ...template.metadata,
-        labels,
-        namespace: 'default',
-        name: `${service}-g2-7`,
-        uid,
-        resourceVersion: '1',
-      },
-      ...{ ownerReferences: [owner], ...more },
+      ...template.metadata,
+      labels,
+      namespace: 'default',
+      name: `${service}-g2-7`,
+      uid,
+      resourceVersion: '1',
+      ownerReferences: [owner],
+      ...more,
     },
     spec: template.spec,
     status: { podIP: '10.64.3.5' },

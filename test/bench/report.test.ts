@@ -10,15 +10,15 @@ import { keep, newest } from '../../bench/results.ts';
 import { stage } from '../../bench/history.ts';
 
 const resultOf = (change: Partial<BenchResult>): BenchResult => ({
-  ...{
-    bench: 'boot',
-    what: 'Machines.',
-    startedAt: '2030-01-02T03:04:05.678Z',
-    seconds: 61.4,
-    commit: 'abc1234+',
-  },
+  bench: 'boot',
+  what: 'Machines.',
+  startedAt: '2030-01-02T03:04:05.678Z',
+  seconds: 61.4,
+  commit: 'abc1234+',
   computer: { processor: 'Z80', cores: 2, memoryGiB: 24, kernel: '6.1', system: 'Debian', node: '24.0.0' },
-  ...{ load: { before: 0.5, after: 2.25 }, measurements: [], ...change },
+  load: { before: 0.5, after: 2.25 },
+  measurements: [],
+  ...change,
 });
 
 test('min, median and max are of all values; the middle of an even number lies between two', () => {

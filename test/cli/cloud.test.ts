@@ -565,13 +565,16 @@ test('an image without the agents that a zone asks for is refused, by id and by 
   const digest = 'd'.repeat(64);
   const agents = Object.keys(AGENTS).filter((agent) => !(agent in { ...MONITORS, ...LOG_AGENTS }));
   const id = await registerImage('for-other-zones', {
-    ...{ 'zonewright:bake': 'b1', 'zonewright:recipe-digest': digest, [VERIFIED_TAG]: 'b1' },
+    'zonewright:bake': 'b1',
+    'zonewright:recipe-digest': digest,
+    [VERIFIED_TAG]: 'b1',
     [AGENTS_TAG]: agents.join(' '),
   });
   for (const [path, value] of Object.entries({ id, digest })) {
     const plan = (monitoring: boolean) =>
       run(
-        ...['zone', 'plan'],
+        'zone',
+        'plan',
         zoneFile(folder, (spec) => Object.assign(spec, { monitoring, image: { [path]: value } })),
       );
     const expected = new RegExp(

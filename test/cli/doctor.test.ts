@@ -37,7 +37,8 @@ before(async () => {
   const { certFile, keyFile } = zoneProxyFiles(cloud.front.home);
   // No zone is there yet: it lets nobody in, and says who it is all the same.
   door = await openZoneProxy({
-    ...{ listen: '127.0.0.1:0', namespace: 'dev' },
+    listen: '127.0.0.1:0',
+    namespace: 'dev',
     identity: { certificate: readFileSync(certFile), privateKey: readFileSync(keyFile) },
     temporal: new Client('127.0.0.1:1', credentials.createInsecure()),
   });

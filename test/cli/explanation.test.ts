@@ -6,15 +6,15 @@ import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
 
 const record = delegationRecord('zone03.prod.example.com', ['ns-1.example.net', 'ns-2.example.org']);
 const explanation: Explanation = {
-  ...{
-    operation: 'create-zone03',
-    type: 'CreateZone',
-    actor: 'alice',
-    reason: '',
-    decisions: [],
-    youCan: [],
-  },
-  ...{ startedAt: '2026-01-01T00:00:00.000Z', state: 'blocked', headline: 'waiting' },
+  operation: 'create-zone03',
+  type: 'CreateZone',
+  actor: 'alice',
+  reason: '',
+  decisions: [],
+  youCan: [],
+  startedAt: '2026-01-01T00:00:00.000Z',
+  state: 'blocked',
+  headline: 'waiting',
   waits: [{ what: 'records', since: '2026-01-01T00:00:00.000Z', toAdd: [record] }],
 };
 const line = 'zone03.prod.example.com. 3600 IN NS ns-2.example.org.';

@@ -59,10 +59,26 @@ test('it writes a context, a zone file and a services file that load and agree',
 test('every flag reaches its file, and --json lists the files', async (t) => {
   const { init, folder, zoneFile, servicesFile } = newUser(t);
   const { stdout } = await init(
-    ...[...AWS, '--name', 'null', '--bucket', 'my-zones', '--profile', 'team: a #1', '--namespace', '1.10'],
-    ...['--temporal', 'temporal.example.com:7233', '--zone-proxy', 'zones.example.com:443'],
-    ...['--availability-zones', 'eu-central-1c,eu-central-1a,eu-central-1b'],
-    ...['--ssh-from', '192.0.2.0/24', '--ssh-from', '198.51.100.7/32', '--json'],
+    ...AWS,
+    '--name',
+    'null',
+    '--bucket',
+    'my-zones',
+    '--profile',
+    'team: a #1',
+    '--namespace',
+    '1.10',
+    '--temporal',
+    'temporal.example.com:7233',
+    '--zone-proxy',
+    'zones.example.com:443',
+    '--availability-zones',
+    'eu-central-1c,eu-central-1a,eu-central-1b',
+    '--ssh-from',
+    '192.0.2.0/24',
+    '--ssh-from',
+    '198.51.100.7/32',
+    '--json',
   );
   const contextFile = join(folder, 'config/contexts/null.yaml');
   assert.deepEqual(JSON.parse(stdout), {

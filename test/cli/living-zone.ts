@@ -94,7 +94,10 @@ export class LivingZone {
     await this.put(manifestKey(zone), this.manifest);
     const [spec, version] = [servicesOf({ web: 'example.com/web:1' })['web'], '8f1c2ab0'];
     const web = {
-      ...{ spec, version, operation: 'first-roll', at: createdAt },
+      spec,
+      version,
+      operation: 'first-roll',
+      at: createdAt,
       definition: { scheme: 'http', port: 8080, publicNames: ['shop.example.com'] },
       generations: [{ generation: 1, version, first: 1, count: 2 }],
     };
@@ -165,7 +168,8 @@ export class LivingZone {
     const workers = await Promise.all([
       Worker.create({ connection, taskQueue: QUEUES.workflows, workflowBundle: await workflowBundle() }),
       Worker.create({
-        ...{ connection, taskQueue: zoneQueue(this.manifest.zone) },
+        connection,
+        taskQueue: zoneQueue(this.manifest.zone),
         activities: createZoneLooks(this.#plane.access),
       }),
     ]);
@@ -196,8 +200,11 @@ async function launch(cloud: Cloud, machines: readonly string[]): Promise<Map<st
   const { Subnet } = await ec2.send(new CreateSubnetCommand(place));
   const { Instances = [] } = await ec2.send(
     new RunInstancesCommand({
-      ...{ ImageId: cloud.front.sourceImageId, SubnetId: Subnet?.SubnetId, InstanceType: 't3.small' },
-      ...{ MinCount: machines.length, MaxCount: machines.length },
+      ImageId: cloud.front.sourceImageId,
+      SubnetId: Subnet?.SubnetId,
+      InstanceType: 't3.small',
+      MinCount: machines.length,
+      MaxCount: machines.length,
     }),
   );
   return new Map(machines.map((machine, at) => [machine, Instances[at]?.InstanceId ?? '']));

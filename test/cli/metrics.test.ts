@@ -57,7 +57,12 @@ suite('metrics of an environment', () => {
     await Promise.all([put(keys.claim, claim), put(keys.record, record)]);
     if (proofSeconds === undefined) return;
     const proof: ProofRecord = {
-      ...{ format: 1, backup: name, operation: name, verdict: 'proven', checks: [], etcd: '3.7.3' },
+      format: 1,
+      backup: name,
+      operation: name,
+      verdict: 'proven',
+      checks: [],
+      etcd: '3.7.3',
       object: { key, versionId, sha256, bytes },
       startedAt: at,
       endedAt: new Date(Date.parse(at) + proofSeconds * 1_000).toISOString(),

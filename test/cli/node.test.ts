@@ -42,7 +42,10 @@ async function write(zone: string, state: ZoneManifest['state'], workers: number
     return at < 0 ? `id-of-${step}` : `${INSTANCE}${at}`;
   };
   const made = plan.steps.map(({ step, kind, name }) => ({
-    ...{ step, kind, plan: {}, ref: refOf({ kind, name }, idOf(step)) },
+    step,
+    kind,
+    plan: {},
+    ref: refOf({ kind, name }, idOf(step)),
     owner: { environment: plan.environment, operation: 'create-it.12345678', step, incarnation: 1, name },
   }));
   const manifest = { ...newManifest(plan, spec, new Date().toISOString(), facts), state, made };

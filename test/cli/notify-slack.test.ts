@@ -21,8 +21,12 @@ const QUESTION: Notification = {
   text: 'NodeJoin of zone03 asks: go on without <!channel> & co?',
   zone: 'zone03',
   operation: {
-    ...{ operation: 'join-zone03-01a2', id: 'join-zone03', runId: '01a2', type: 'NodeJoin' },
-    ...{ state: 'blocked', startedAt: '2026-02-01T11:00:00.000Z' },
+    operation: 'join-zone03-01a2',
+    id: 'join-zone03',
+    runId: '01a2',
+    type: 'NodeJoin',
+    state: 'blocked',
+    startedAt: '2026-02-01T11:00:00.000Z',
   },
   link: 'https://temporal.example.com/namespaces/prod/workflows/join-zone03/01a2',
 };

@@ -56,18 +56,28 @@ function isReadable(picture: string): void {
 /** A zone with so many workers, each of which carries as many instances as it has a number. */
 function picture(count: number, nat: 'single' | 'per-availability-zone', publicPorts: number[]): string {
   const manifest = activeZone({
-    ...{ workers: [{ instanceType: 'm6i.12xlarge', count }], network: { nat } },
+    workers: [{ instanceType: 'm6i.12xlarge', count }],
+    network: { nat },
     border: { instanceType: 't3.small', publicPorts },
   });
   const machines = machineNames(manifest).map((machine) => {
     const [role = '', number = ''] = machine.split('-');
     const instances = Array.from({ length: Number(number) }, (_, at) => ({
-      ...{ service: 'web', instance: `a-service-with-a-long-name@${at}`, ready: at !== 3 },
+      service: 'web',
+      instance: `a-service-with-a-long-name@${at}`,
+      ready: at !== 3,
     }));
     const node = { node: machine, instanceId: machine, cordoned: number === '2', pods: 1, instances };
     return {
-      ...{ machine, role, instanceId: 'i-0123456789abcdef0', state: 'running', instanceType: 'm6i.12xlarge' },
-      ...{ privateIp: '', publicIp: '', launchedAt: '', kubernetes: role === 'worker' ? node : null },
+      machine,
+      role,
+      instanceId: 'i-0123456789abcdef0',
+      state: 'running',
+      instanceType: 'm6i.12xlarge',
+      privateIp: '',
+      publicIp: '',
+      launchedAt: '',
+      kubernetes: role === 'worker' ? node : null,
     };
   });
   const border = `border.${manifest.domain}`;
@@ -78,8 +88,14 @@ function picture(count: number, nat: 'single' | 'per-availability-zone', publicP
   ];
   const web = { service: 'web', instances: 'web@1', version: '1', count: 1, ready: 1, urls };
   const overview: ZoneOverview = {
-    ...{ health: 'healthy', versions: { kubernetes: '1.36.3' }, addresses: reachOf(manifest), machines },
-    ...{ services: [web], backups: { last: null, proven: null }, operations: [], unseen: [] },
+    health: 'healthy',
+    versions: { kubernetes: '1.36.3' },
+    addresses: reachOf(manifest),
+    machines,
+    services: [web],
+    backups: { last: null, proven: null },
+    operations: [],
+    unseen: [],
   };
   return drawZone(manifest, overview);
 }
@@ -138,7 +154,9 @@ const at = (seconds: number): string => new Date(START + seconds * 1_000).toISOS
 
 function shown(seconds: number): ShownOperation {
   const step = (state: StepView['state'], from: number, to?: number): StepView => ({
-    ...{ step: `${state}-${from}`, summary: `${'creating something '.repeat(8)}<${state}>`, state },
+    step: `${state}-${from}`,
+    summary: `${'creating something '.repeat(8)}<${state}>`,
+    state,
     ...(state === 'waiting' ? {} : { startedAt: at(from * seconds) }),
     ...(to === undefined ? {} : { endedAt: at(to * seconds) }),
     ...(state === 'failed' ? { error: `CloudRefused: ${'there is no room '.repeat(20)}\\nevidence` } : {}),
@@ -146,8 +164,14 @@ function shown(seconds: number): ShownOperation {
   const decision = { question: 'failed-1', choice: 'retry', actor: 'alice', reason: 'it has room again' };
   return {
     operation: {
-      ...{ id: 'create-zone03', runId: 'x', operation: 'create-zone03.c2ca84dc', type: 'CreateZone' },
-      ...{ zone: 'zone03', actor: 'alice@example.com', state: 'running', startedAt: at(0) },
+      id: 'create-zone03',
+      runId: 'x',
+      operation: 'create-zone03.c2ca84dc',
+      type: 'CreateZone',
+      zone: 'zone03',
+      actor: 'alice@example.com',
+      state: 'running',
+      startedAt: at(0),
     },
     steps: [
       step('done', 0, 0.1),
@@ -157,8 +181,14 @@ function shown(seconds: number): ShownOperation {
       step('waiting', 0),
     ],
     explanation: {
-      ...{ operation: 'create-zone03', type: 'CreateZone', actor: 'alice', reason: '', startedAt: at(0) },
-      ...{ state: 'waiting', headline: '', youCan: [] },
+      operation: 'create-zone03',
+      type: 'CreateZone',
+      actor: 'alice',
+      reason: '',
+      startedAt: at(0),
+      state: 'waiting',
+      headline: '',
+      youCan: [],
       waits: [{ what: 'the machine to boot', since: at(0.7 * seconds) }],
       retries: [
         {

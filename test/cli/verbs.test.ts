@@ -73,9 +73,20 @@ test('a command without a context says so, before it does anything', async (t) =
 
 suite('exit codes', () => {
   const stopped: Record<FailureType, number> = {
-    ...{ InvalidInput: 2, Conflict: 3, GateFailed: 3, Declined: 3, CloudRefused: 3 },
-    ...{ NotYet: 1, ForeignResource: 1, CloudUnavailable: 1, Fenced: 1, MachineFailed: 1, GaveUp: 1 },
-    ...{ Aborted: 1, Leftover: 1, Broken: 1 },
+    InvalidInput: 2,
+    Conflict: 3,
+    GateFailed: 3,
+    Declined: 3,
+    CloudRefused: 3,
+    NotYet: 1,
+    ForeignResource: 1,
+    CloudUnavailable: 1,
+    Fenced: 1,
+    MachineFailed: 1,
+    GaveUp: 1,
+    Aborted: 1,
+    Leftover: 1,
+    Broken: 1,
   };
   for (const [type, code] of Object.entries(stopped))
     test(`a command that stops by ${type}: ${code}`, () =>

@@ -25,8 +25,14 @@ const TABLES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   'node list': [
     ['node', 'instance', 'state', 'Kubernetes', 'pods', 'type', 'address', 'launched (UTC)'],
     [
-      ...['worker-0', 'i-092707562825a03fd', 'running', 'not ready, cordoned', '12'],
-      ...['t3.medium', '172.16.6.212', AT],
+      'worker-0',
+      'i-092707562825a03fd',
+      'running',
+      'not ready, cordoned',
+      '12',
+      't3.medium',
+      '172.16.6.212',
+      AT,
     ],
   ],
   'service list': [
@@ -123,15 +129,17 @@ for (const width of [60, 80, 120])
         deadline: '2026-11-23T17:37:25Z',
       };
       const explanation = {
-        ...{
-          operation: 'remove-zone05-worker-1',
-          type: 'NodeRemove',
-          state: 'blocked',
-          headline: SAYS,
-          actor: 'alice',
-          reason: '',
-        },
-        ...{ startedAt: `${AT}Z`, waits: [], youCan: [], decisions: [], question },
+        operation: 'remove-zone05-worker-1',
+        type: 'NodeRemove',
+        state: 'blocked',
+        headline: SAYS,
+        actor: 'alice',
+        reason: '',
+        startedAt: `${AT}Z`,
+        waits: [],
+        youCan: [],
+        decisions: [],
+        question,
       } as const;
       const shown = { progress: { steps }, explanation, unpolled: ['zone-zone05'] };
       const lines = picture(shown as never, {

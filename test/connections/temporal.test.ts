@@ -29,7 +29,9 @@ async function serve(authorityFile: string) {
     const cert = signCsr({
       csrPem: signingRequest(key, usage),
       profile: { ...names, id: usage, usages: [usage], lifetimeDays: 1 },
-      ...{ authority, notBefore: new Date(), serial: newSerial() },
+      authority,
+      notBefore: new Date(),
+      serial: newSerial(),
     });
     return { key, cert };
   };
@@ -59,7 +61,8 @@ async function seen(t: TestContext, connection: string, withCertificate: boolean
   };
   const files = { certFile: put('client.crt', client.cert), keyFile: put('client.key', client.key) };
   const temporal = {
-    ...{ address: `localhost:${(server.address() as AddressInfo).port}`, namespace: 'none' },
+    address: `localhost:${(server.address() as AddressInfo).port}`,
+    namespace: 'none',
     ...(withCertificate ? { tls: files, apiKeyFile: put('api.key', 'the-key\n') } : { tls: {} }),
   };
   const script = `${connection}
@@ -105,7 +108,8 @@ test('without TLS only a Temporal of this computer is dialled, unless the contex
     contextSchema
       .safeParse({
         temporal: { namespace: 'prod', ...temporal },
-        ...{ aws: { region: 'eu-central-1' }, store: { bucket: 'store' } },
+        aws: { region: 'eu-central-1' },
+        store: { bucket: 'store' },
         environment: { name: 'prod', domain: 'prod.example.com' },
       })
       .error?.issues.map(({ path, message }) => `${path.join('.')}: ${message}`);

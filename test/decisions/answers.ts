@@ -12,7 +12,13 @@ import { manifestOf, zoneStore } from './zone-store.ts';
 
 const nothing = (): undefined => undefined;
 const NOBODY_MOVES = {
-  ...{ cordoned: false, blocked: [], evict: [], lost: [], emptied: [], services: [], stay: [] },
+  cordoned: false,
+  blocked: [],
+  evict: [],
+  lost: [],
+  emptied: [],
+  services: [],
+  stay: [],
 };
 
 export const answers: Answers = {
@@ -81,7 +87,9 @@ export const answers: Answers = {
   }),
   'discovery.loaded': () => ({ routers: ['border-0'], silent: [] }),
   'discovery.look': () => ({
-    ...{ services: {}, frozen: [], problems: [] },
+    services: {},
+    frozen: [],
+    problems: [],
     routers: { 'border-0': { revision: 7, drained: 7, at: new Date().toISOString() } },
   }),
 

@@ -4,12 +4,23 @@ import type { Answers } from './asked.ts';
 const AT = '2026-01-02T00:00:00.000Z';
 
 const snapshotOf = (backup: string, folder: string): SnapshotRecord => ({
-  ...{ format: 1, backup, attempt: '1-1', key: `${folder}1-1/snapshot.db`, versionId: 'v1', bytes: 4096 },
-  ...{ sha256: 'ab'.repeat(32), partsSha256: 'abc-1', keys: '300', lastRevision: '900' },
-  ...{ revision: '899', alarms: [], hash: { hash: '1', compactRevision: '-1' } },
+  format: 1,
+  backup,
+  attempt: '1-1',
+  key: `${folder}1-1/snapshot.db`,
+  versionId: 'v1',
+  bytes: 4096,
+  sha256: 'ab'.repeat(32),
+  partsSha256: 'abc-1',
+  keys: '300',
+  lastRevision: '900',
+  revision: '899',
+  alarms: [],
+  hash: { hash: '1', compactRevision: '-1' },
   nonce: { key: '/zonewright/nonce', value: 'n', revision: '899' },
   source: { member: 'director-0', memberId: '1', clusterId: '1', version: '3.6.0' },
-  ...{ startedAt: AT, endedAt: AT },
+  startedAt: AT,
+  endedAt: AT,
 });
 
 type OfBackups = Extract<
@@ -23,7 +34,12 @@ export const backupAnswers: Pick<Answers, OfBackups> = {
     const folder = backupFolder(zone, backup);
     const origin = { zone, domain: manifest?.domain ?? '', zoneCreatedAt: manifest?.createdAt ?? AT };
     return {
-      ...{ backup, folder, state, startedAt: AT, proofs: [], seen: ['900'] },
+      backup,
+      folder,
+      state,
+      startedAt: AT,
+      proofs: [],
+      seen: ['900'],
       claim: { format: 1, ...origin, backup, actor: 'alice', reason: '', startedAt: AT },
       ...(state === 'abandoned' ? {} : { snapshot: snapshotOf(backup, folder) }),
     };
@@ -34,7 +50,13 @@ export const backupAnswers: Pick<Answers, OfBackups> = {
   'backup.retainAtLeast': () => ({ removed: [] }),
   'etcd.snapshot': ({ backup, folder }) => snapshotOf(backup, folder),
   'etcd.prove': ({ backup, operation, folder }) => ({
-    ...{ format: 1, backup, operation, verdict: 'proven', etcd: '3.6.0', startedAt: AT, endedAt: AT },
+    format: 1,
+    backup,
+    operation,
+    verdict: 'proven',
+    etcd: '3.6.0',
+    startedAt: AT,
+    endedAt: AT,
     checks: [{ check: 'keys', outcome: 'same', text: '300 keys' }],
     object: { key: `${folder}1-1/snapshot.db`, versionId: 'v1', sha256: 'ab'.repeat(32), bytes: 4096 },
   }),

@@ -4,12 +4,17 @@ import { NOBODY_ANSWERS } from './run.ts';
 import { World } from './world.ts';
 
 const recipe = {
-  ...{ name: 'zone', digest: 'a'.repeat(64), archiveSha256: 'b'.repeat(64) },
-  ...{ architecture: 'x86_64' as const, instanceType: 'm6i.large' },
+  name: 'zone',
+  digest: 'a'.repeat(64),
+  archiveSha256: 'b'.repeat(64),
+  architecture: 'x86_64' as const,
+  instanceType: 'm6i.large',
   options: { encrypted: true, imdsV2Only: true },
 };
 const content = {
-  ...{ accountId: '123456789012', region: 'us-east-1', sourceImageId: 'ami-0123456789abcdef0' },
+  accountId: '123456789012',
+  region: 'us-east-1',
+  sourceImageId: 'ami-0123456789abcdef0',
   recipe,
 };
 const IMAGE = ['image', 'verification'];
@@ -32,23 +37,31 @@ decisions({ type: 'BakeAmi', world: new World(), input: { content, availabilityZ
   },
   { when: 'builder and boot test succeed', then: 'done', left: IMAGE },
   {
-    ...{ when: 'the builder fails, and nobody answers', answers: { 'bake.result': broken } },
-    ...{ asks: { 'failure-1': NOBODY_ANSWERS }, then: 'MachineFailed', says: /apt: no such package/ },
+    when: 'the builder fails, and nobody answers',
+    answers: { 'bake.result': broken },
+    asks: { 'failure-1': NOBODY_ANSWERS },
+    then: 'MachineFailed',
+    says: /apt: no such package/,
   },
   {
-    ...{ when: 'the first builder fails', answers: { 'bake.result': inTurn(broken, USUAL) } },
-    ...{ asks: { 'failure-1': 'retry' }, then: 'done', left: IMAGE },
+    when: 'the first builder fails',
+    answers: { 'bake.result': inTurn(broken, USUAL) },
+    asks: { 'failure-1': 'retry' },
+    then: 'done',
+    left: IMAGE,
   },
   {
-    ...{ when: 'the boot test fails', answers: { 'bake.result': inTurn(USUAL, broken) } },
-    ...{ asks: { 'failure-1': 'roll-back' }, then: 'MachineFailed' },
+    when: 'the boot test fails',
+    answers: { 'bake.result': inTurn(USUAL, broken) },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'MachineFailed',
   },
   {
-    ...{
-      when: 'the boot test fails, and the image is kept',
-      answers: { 'bake.result': inTurn(USUAL, broken) },
-    },
-    ...{ asks: { 'failure-1': 'keep' }, then: 'MachineFailed', left: ['image'] },
+    when: 'the boot test fails, and the image is kept',
+    answers: { 'bake.result': inTurn(USUAL, broken) },
+    asks: { 'failure-1': 'keep' },
+    then: 'MachineFailed',
+    left: ['image'],
   },
   ...phases.map((during): Case<'BakeAmi'> => ({
     when: `aborted during ${during}`,

@@ -131,13 +131,13 @@ suite('in a large zone', () => {
 
   test('300 operations stand in the line of its keeper', async () => {
     const requests = Array.from({ length: 300 }, (_, at) => ({
-      ...{
-        operation: `join-${at}.01234567`,
-        workflowId: `join-${at}`,
-        firstRunId: `${at}`,
-        type: 'NodeJoin',
-      },
-      ...{ zone: ZONE, askedAt: new Date(at).toISOString(), wait: true },
+      operation: `join-${at}.01234567`,
+      workflowId: `join-${at}`,
+      firstRunId: `${at}`,
+      type: 'NodeJoin',
+      zone: ZONE,
+      askedAt: new Date(at).toISOString(),
+      wait: true,
     }));
     const keeper = await server.ask(ZONE, requests);
     const eventsOf = (run: Runs[number] | undefined, name: keyof Event) =>

@@ -17,7 +17,11 @@ decisions({ type: 'CheckDrift', world: activeZone(), input: {} }, [
   { when: 'a schedule finds nothing', input: { actor: 'schedule:drift' }, then: 'done', changes: [] },
   { when: 'a person finds something', answers, then: 'done', changes: [] },
   {
-    ...{ when: 'a schedule finds something', input: { actor: 'schedule:drift' }, answers, changes: [] },
-    ...{ then: 'GateFailed', says: /in 1 of 32 parts.*\s+~ rules .*\s+port 22 is open/ },
+    when: 'a schedule finds something',
+    input: { actor: 'schedule:drift' },
+    answers,
+    changes: [],
+    then: 'GateFailed',
+    says: /in 1 of 32 parts.*\s+~ rules .*\s+port 22 is open/,
   },
 ]);

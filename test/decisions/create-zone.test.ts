@@ -26,19 +26,20 @@ const phases = [
 decisions({ type: 'CreateZone', world: new World(), input }, [
   { when: 'all is well', then: 'done', left: PARTS },
   {
-    ...{ when: 'its watch cannot begin, the zone stays', input: { spec: zoneSpec({ selfReplace: {} }) } },
-    ...{
-      answers: { 'zone.watched': fails('CloudRefused') },
-      then: 'CloudRefused',
-      left: PARTS,
-      zone: 'active',
-    },
+    when: 'its watch cannot begin, the zone stays',
+    input: { spec: zoneSpec({ selfReplace: {} }) },
+    answers: { 'zone.watched': fails('CloudRefused') },
+    then: 'CloudRefused',
+    left: PARTS,
+    zone: 'active',
   },
   {
     when: 'a person adds its NS records after a while, as it shows them',
     input: { spec: zoneSpec({ dns: { delegation: 'manual' } }) },
     answers: { 'dns.delegated': inTurn(fails('NotYet'), fails('NotYet'), USUAL) },
-    ...{ then: 'done', zone: 'active', left: PARTS.filter((step) => step !== 'dns/delegation') },
+    then: 'done',
+    zone: 'active',
+    left: PARTS.filter((step) => step !== 'dns/delegation'),
     also: async (run) => {
       const { calls } = run.cloud;
       assert.equal(calls.filter((call) => call === 'dns.delegated').length, 3);
@@ -58,32 +59,38 @@ decisions({ type: 'CreateZone', world: new World(), input }, [
   {
     when: 'the credentials are of another account',
     answers: { 'account.identity': { accountId: '210987654321' } },
-    ...{ then: 'CloudRefused', changes: [] },
+    then: 'CloudRefused',
+    changes: [],
   },
   {
-    ...{
-      when: 'the zone store cannot be written, nobody is asked to approve anything',
-      answers: { 'manifest.writable': fails('CloudRefused') },
-    },
-    ...{ asks: { 'failure-1': NOBODY_ANSWERS }, then: 'CloudRefused', changes: [] },
+    when: 'the zone store cannot be written, nobody is asked to approve anything',
+    answers: { 'manifest.writable': fails('CloudRefused') },
+    asks: { 'failure-1': NOBODY_ANSWERS },
+    then: 'CloudRefused',
+    changes: [],
   },
   {
-    ...{
-      when: 'EC2 refuses a machine, and nobody answers',
-      answers: { 'instance.create': fails('CloudRefused') },
-    },
-    ...{ asks: { 'failure-1': NOBODY_ANSWERS }, then: 'CloudRefused', left: SHARED },
+    when: 'EC2 refuses a machine, and nobody answers',
+    answers: { 'instance.create': fails('CloudRefused') },
+    asks: { 'failure-1': NOBODY_ANSWERS },
+    then: 'CloudRefused',
+    left: SHARED,
   },
   {
     when: 'EC2 refuses the network at first',
     answers: { 'vpc.create': inTurn(fails('CloudRefused'), USUAL) },
-    ...{ asks: { 'failure-1': 'retry' }, then: 'done', left: PARTS },
+    asks: { 'failure-1': 'retry' },
+    then: 'done',
+    left: PARTS,
   },
   {
     when: 'what the zone begins with is never ready, and the zone is kept',
     input: { facts: zoneFacts({ resources: [metrics] }) },
     answers: { 'objects.ready': fails('NotYet', 'waiting for Deployment metrics') },
-    ...{ asks: { 'failure-1': 'keep' }, then: 'GaveUp', says: /metrics to be ready/, left: PARTS },
+    asks: { 'failure-1': 'keep' },
+    then: 'GaveUp',
+    says: /metrics to be ready/,
+    left: PARTS,
   },
   {
     when: 'the border reads its resources from the store, and a hook fails',
@@ -95,12 +102,18 @@ decisions({ type: 'CreateZone', world: new World(), input }, [
     left: PARTS,
   },
   {
-    ...{ when: 'no pod answers, and the zone is kept', answers: { 'pod.answers': fails('NotYet') } },
-    ...{ asks: { 'failure-1': 'keep' }, then: 'GaveUp', says: /what was made is kept/, left: PARTS },
+    when: 'no pod answers, and the zone is kept',
+    answers: { 'pod.answers': fails('NotYet') },
+    asks: { 'failure-1': 'keep' },
+    then: 'GaveUp',
+    says: /what was made is kept/,
+    left: PARTS,
   },
   ...phases.map((during): Case<'CreateZone'> => ({
-    ...{ when: `aborted during ${during}`, aborted: during },
-    ...{ then: 'Aborted', left: SHARED },
+    when: `aborted during ${during}`,
+    aborted: during,
+    then: 'Aborted',
+    left: SHARED,
   })),
   { when: 'cancelled while a pod is asked', cancelled: 'pod.answers', then: 'Aborted', left: SHARED },
 ]);

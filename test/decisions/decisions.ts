@@ -73,7 +73,10 @@ const begin = <T extends OperationType>({ type, world, input }: Setting<T>, one:
   const { answers, asks, aborted, cancelled } = one;
   const during = aborted ?? cancelled;
   return server.start({
-    ...{ type, answers, world: world.copy(), choices: { approve: 'approve', ...asks } },
+    type,
+    answers,
+    world: world.copy(),
+    choices: { approve: 'approve', ...asks },
     input: { ...placeOf(type), ...input, ...one.input },
     interrupted:
       during === undefined ? undefined : { during, by: aborted === undefined ? 'cancel' : 'abort' },

@@ -24,7 +24,9 @@ const damaged = world.copy();
 damaged.backups = 'damaged';
 decisions({ type: 'EtcdRestore', world: damaged, input: { backup: 'nightly' } }, [
   {
-    ...{ when: 'the backup is damaged', then: 'InvalidInput', changes: [] },
+    when: 'the backup is damaged',
+    then: 'InvalidInput',
+    changes: [],
     says: /it is damaged, expected a proven one/,
   },
 ]);
@@ -45,12 +47,10 @@ const untilItWorks = [
 decisions({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
   { when: 'etcd answers', then: 'done', gone: OLD, left: [BACKUP, ...FRESH] },
   {
-    ...{
-      when: 'its workers have registered by themselves',
-      then: 'done',
-      gone: OLD,
-      left: [BACKUP, ...FRESH],
-    },
+    when: 'its workers have registered by themselves',
+    then: 'done',
+    gone: OLD,
+    left: [BACKUP, ...FRESH],
     answers: {
       'nodes.list': WORKERS,
       'restored.add': ({ kind, plans }) => {
@@ -65,39 +65,62 @@ decisions({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
 
   // What is there cannot be backed up first.
   {
-    ...{ when: 'etcd is silent, and nobody answers', answers: SILENT },
-    ...{ asks: { 'no-safety-backup': NOBODY_ANSWERS }, then: 'Declined' },
+    when: 'etcd is silent, and nobody answers',
+    answers: SILENT,
+    asks: { 'no-safety-backup': NOBODY_ANSWERS },
+    then: 'Declined',
   },
   {
-    ...{ when: 'etcd is silent', answers: SILENT },
-    ...{ asks: { 'no-safety-backup': 'abort' }, then: 'Declined' },
+    when: 'etcd is silent',
+    answers: SILENT,
+    asks: { 'no-safety-backup': 'abort' },
+    then: 'Declined',
   },
   {
-    ...{ when: 'etcd is silent, and it is restored all the same', answers: SILENT },
-    ...{ asks: { 'no-safety-backup': 'restore' }, then: 'done', gone: OLD, left: FRESH },
+    when: 'etcd is silent, and it is restored all the same',
+    answers: SILENT,
+    asks: { 'no-safety-backup': 'restore' },
+    then: 'done',
+    gone: OLD,
+    left: FRESH,
   },
   {
-    ...{ when: 'the safety backup is not proven', answers: { 'etcd.prove': DAMAGED } },
-    ...{ asks: { 'failure-1': 'roll-back' }, then: 'GateFailed', says: /is not proven: / },
+    when: 'the safety backup is not proven',
+    answers: { 'etcd.prove': DAMAGED },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'GateFailed',
+    says: /is not proven: /,
   },
   {
-    ...{ when: 'the safety backup is proven at last', answers: { 'etcd.prove': inTurn(DAMAGED, USUAL) } },
-    ...{ asks: { 'failure-1': 'retry' }, then: 'done', gone: OLD, left: [BACKUP, ...FRESH] },
+    when: 'the safety backup is proven at last',
+    answers: { 'etcd.prove': inTurn(DAMAGED, USUAL) },
+    asks: { 'failure-1': 'retry' },
+    then: 'done',
+    gone: OLD,
+    left: [BACKUP, ...FRESH],
   },
 
   // The zone does not come back.
   {
-    ...{ when: 'the restored etcd holds something else', answers: { 'etcd.restored': fails('GateFailed') } },
-    ...{ asks: { 'failure-1': 'roll-back' }, then: 'GateFailed', says: /everything was undone/ },
+    when: 'the restored etcd holds something else',
+    answers: { 'etcd.restored': fails('GateFailed') },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'GateFailed',
+    says: /everything was undone/,
   },
   {
-    ...{ when: 'no pod answers', answers: { 'pod.answers': fails('NotYet') } },
-    ...{ asks: { 'failure-1': 'roll-back' }, then: 'GaveUp', says: /everything was undone/ },
+    when: 'no pod answers',
+    answers: { 'pod.answers': fails('NotYet') },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'GaveUp',
+    says: /everything was undone/,
   },
   {
     when: 'the old director stands still already',
     answers: { 'instance.look': { state: 'stopped' } },
-    ...{ then: 'done', gone: OLD, left: [BACKUP, ...FRESH] },
+    then: 'done',
+    gone: OLD,
+    left: [BACKUP, ...FRESH],
   },
 
   ...untilItWorks.flatMap((during): Case<'EtcdRestore'>[] => [
@@ -105,10 +128,10 @@ decisions({ type: 'EtcdRestore', world, input: { backup: 'nightly' } }, [
   ]),
   { when: 'cancelled while it is proven', cancelled: 'etcd.restored', then: 'Aborted' },
   {
-    ...{
-      when: 'no abort counts once the old director goes',
-      aborted: 'instance.delete machines/director-0/instance',
-    },
-    ...{ then: 'done', gone: OLD, left: [BACKUP, ...FRESH] },
+    when: 'no abort counts once the old director goes',
+    aborted: 'instance.delete machines/director-0/instance',
+    then: 'done',
+    gone: OLD,
+    left: [BACKUP, ...FRESH],
   },
 ]);

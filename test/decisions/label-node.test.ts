@@ -12,14 +12,15 @@ decisions({ type: 'LabelNode', world: activeZone(), input }, [
   { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   { when: 'the machine is no node', input: { machine: 'border-0' }, then: 'Conflict', changes: [] },
   {
-    ...{
-      when: 'somebody else labels it meanwhile',
-      answers: { 'node-labels.create': fails('ForeignResource') },
-    },
-    ...{ asks: { 'failure-1': 'roll-back' }, then: 'ForeignResource' },
+    when: 'somebody else labels it meanwhile',
+    answers: { 'node-labels.create': fails('ForeignResource') },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'ForeignResource',
   },
   {
-    ...{ when: 'aborted while it is labelled', aborted: `node-labels.create ${LABELS}`, then: 'Aborted' },
+    when: 'aborted while it is labelled',
+    aborted: `node-labels.create ${LABELS}`,
+    then: 'Aborted',
     changes: [...LABELLED, `node-labels.delete ${LABELS}`],
   },
 ]);

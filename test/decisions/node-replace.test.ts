@@ -41,20 +41,32 @@ decisions({ type: 'NodeReplace', world, input }, [
   },
   { when: 'only one still does', ...silent('border'), then: 'Declined', says: /stays/, changes: [] },
   {
-    ...{ when: 'the new one is of no use', answers: { 'node.ready': fails('GateFailed') } },
-    ...{ asks: { 'failure-1': 'roll-back' }, then: 'GateFailed', says: /everything was undone/ },
-  },
-  {
-    ...{ when: 'aborted while the new one joins', aborted: 'node.ready', then: 'Aborted' },
+    when: 'the new one is of no use',
+    answers: { 'node.ready': fails('GateFailed') },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'GateFailed',
     says: /everything was undone/,
   },
   {
-    ...{ when: 'aborted while the old one is drained', aborted: 'node.drain', then: 'Aborted', left: PARTS },
+    when: 'aborted while the new one joins',
+    aborted: 'node.ready',
+    then: 'Aborted',
+    says: /everything was undone/,
+  },
+  {
+    when: 'aborted while the old one is drained',
+    aborted: 'node.drain',
+    then: 'Aborted',
+    left: PARTS,
     says: /worker-1 has joined, and that stays; what was begun after that was undone/,
   },
   {
-    ...{ when: 'the old one cannot be terminated', answers: { 'instance.delete': fails('CloudRefused') } },
-    ...{ asks: { 'failure-1': 'keep' }, then: 'Leftover', left: PARTS, gone: 'some' },
+    when: 'the old one cannot be terminated',
+    answers: { 'instance.delete': fails('CloudRefused') },
+    asks: { 'failure-1': 'keep' },
+    then: 'Leftover',
+    left: PARTS,
+    gone: 'some',
   },
 ]);
 
@@ -74,21 +86,25 @@ decisions({ type: 'NodeReplace', world: slots, input: director }, [
     changes: [],
   },
   {
-    ...{ when: 'etcd cannot do without a director for a while', then: 'GateFailed', changes: [] },
+    when: 'etcd cannot do without a director for a while',
+    then: 'GateFailed',
+    changes: [],
     answers: { 'etcd.spares': fails('GateFailed', 'no quorum') },
   },
   {
-    ...{ when: 'no other machine can be had for the slot', then: 'MachineFailed', gone: OLD_MACHINE },
-    ...{ answers: { 'instance.create': fails('MachineFailed') }, asks: { 'failure-1': 'roll-back' } },
+    when: 'no other machine can be had for the slot',
+    then: 'MachineFailed',
+    gone: OLD_MACHINE,
+    answers: { 'instance.create': fails('MachineFailed') },
+    asks: { 'failure-1': 'roll-back' },
     says: /its address and its data are kept for the next one, and that stays/,
   },
   {
     // The old one is gone: taken back, the new one would leave the zone with none.
-    ...{
-      when: 'etcd is not whole again with the new machine',
-      answers: { 'etcd.health': fails('GateFailed') },
-    },
-    ...{ asks: { 'failure-1': 'roll-back' }, then: 'GateFailed' },
+    when: 'etcd is not whole again with the new machine',
+    answers: { 'etcd.health': fails('GateFailed') },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'GateFailed',
     says: /director-1 has another machine/,
   },
 ]);
@@ -99,12 +115,11 @@ const border = { machine: 'border-0', instanceId: world.idOf(`${BORDER}instance`
 decisions({ type: 'NodeReplace', world, input: border }, [
   { when: 'it is a border', then: 'done' },
   {
-    ...{
-      when: 'no other machine can be had for a border',
-      then: 'MachineFailed',
-      says: /its addresses are kept/,
-    },
-    ...{ answers: { 'instance.create': fails('MachineFailed') }, asks: { 'failure-1': 'roll-back' } },
+    when: 'no other machine can be had for a border',
+    then: 'MachineFailed',
+    says: /its addresses are kept/,
+    answers: { 'instance.create': fails('MachineFailed') },
+    asks: { 'failure-1': 'roll-back' },
     gone: [`${BORDER}certificates`, `${BORDER}elastic-ip`, `${BORDER}instance`],
   },
 ]);

@@ -39,24 +39,36 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: 
   { when: 'it has stood in line, and finds what it wants', input: queued(same!), then: 'done', changes: [] },
   { when: 'this version runs already', input: { spec: same! }, then: 'Conflict', changes: [] },
   {
-    ...{ when: 'an autoscaler counts its instances', answers: { 'service.look': { autoscalers: ['web'] } } },
-    ...{ then: 'GateFailed', says: /"web" scales its instances/, changes: [] },
+    when: 'an autoscaler counts its instances',
+    answers: { 'service.look': { autoscalers: ['web'] } },
+    then: 'GateFailed',
+    says: /"web" scales its instances/,
+    changes: [],
   },
   {
-    ...{ when: 'new ones do not run, and nobody answers', answers: { 'service.grow': fails('NotYet') } },
-    ...{ asks: { 'failure-1': NOBODY_ANSWERS }, then: 'GaveUp', says: /everything was undone/ },
+    when: 'new ones do not run, and nobody answers',
+    answers: { 'service.grow': fails('NotYet') },
+    asks: { 'failure-1': NOBODY_ANSWERS },
+    then: 'GaveUp',
+    says: /everything was undone/,
   },
   {
     when: 'new ones do not run at first',
     answers: { 'service.grow': inTurn(fails('GateFailed'), USUAL) },
-    ...{ asks: { 'failure-1': 'retry' }, then: 'done', ...taken },
+    asks: { 'failure-1': 'retry' },
+    then: 'done',
+    ...taken,
   },
   {
-    ...{ when: 'new ones do not stay well', answers: { 'service.steady': fails('GateFailed') } },
-    ...{ asks: { 'failure-1': 'roll-back' }, then: 'GateFailed' },
+    when: 'new ones do not stay well',
+    answers: { 'service.steady': fails('GateFailed') },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'GateFailed',
   },
   ...phases.map((during): Case<'RollingServiceUpdate'> => ({
-    ...{ when: `aborted during ${during}`, aborted: during, then: 'Aborted' },
+    when: `aborted during ${during}`,
+    aborted: during,
+    then: 'Aborted',
   })),
   { when: 'cancelled while old ones drain', cancelled: 'service.drained', then: 'Aborted' },
   { when: 'no abort counts once it is settled', aborted: 'service.settle', then: 'done', ...taken },
@@ -68,7 +80,9 @@ const scaled = (num_instances: number) => ({ spec: { ...before!, num_instances }
 decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: before! } }, [
   { when: 'restarted', input: { restart: true }, then: 'done', ...taken },
   {
-    ...{ when: 'two more are wanted', input: scaled(5), then: 'done' },
+    when: 'two more are wanted',
+    input: scaled(5),
+    then: 'done',
     changes: [
       'service-growth.create services/web/g1/growth',
       'service.grow',
@@ -77,7 +91,9 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: 
     ],
   },
   {
-    ...{ when: 'two fewer are wanted', input: scaled(1), then: 'done' },
+    when: 'two fewer are wanted',
+    input: scaled(1),
+    then: 'done',
     changes: [
       'service-withdrawal.create services/web/g1/withdrawal',
       'service-shrink.create services/web/g1/stop',
@@ -86,17 +102,24 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: 
     ],
   },
   {
-    ...{ when: 'more are wanted and do not run', input: scaled(5) },
-    ...{ answers: { 'service.grow': fails('GateFailed', 'no room') }, asks: { 'failure-1': NOBODY_ANSWERS } },
-    ...{ then: 'GateFailed', says: /no room.*everything was undone/ },
+    when: 'more are wanted and do not run',
+    input: scaled(5),
+    answers: { 'service.grow': fails('GateFailed', 'no room') },
+    asks: { 'failure-1': NOBODY_ANSWERS },
+    then: 'GateFailed',
+    says: /no room.*everything was undone/,
   },
   ...['service.grow', 'service.announced'].map((during): Case<'RollingServiceUpdate'> => ({
-    ...{ when: `more are wanted, aborted during ${during}`, input: scaled(5), aborted: during },
+    when: `more are wanted, aborted during ${during}`,
+    input: scaled(5),
+    aborted: during,
     then: 'Aborted',
   })),
   ...['service.drained', 'service-shrink.create services/web/g1/stop'].map(
     (during): Case<'RollingServiceUpdate'> => ({
-      ...{ when: `fewer are wanted, aborted during ${during}`, input: scaled(1), aborted: during },
+      when: `fewer are wanted, aborted during ${during}`,
+      input: scaled(1),
+      aborted: during,
       then: 'Aborted',
     }),
   ),
@@ -115,19 +138,27 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...str
   { when: 'somebody does not', asks: { canary: 'roll-back' }, then: 'Declined', says: /from web@4/ },
   { when: 'nobody says anything about the first one', asks: { canary: NOBODY_ANSWERS }, then: 'Declined' },
   {
-    ...{ when: 'the measure does not hold at first', then: 'done', ...taken },
+    when: 'the measure does not hold at first',
+    then: 'done',
+    ...taken,
     answers: { 'service.gate': inTurn(fails('GateFailed', 'errors is 7'), USUAL) },
     asks: { canary: 'continue', 'failure-1': 'retry' },
   },
   {
-    ...{ when: 'the measure does not hold, which the service takes back', ...failing },
-    ...{ input: strategic({ on_failure: 'roll-back' }), asks: { canary: 'continue' } },
-    ...{ then: 'GateFailed', says: /errors is 7.*everything was undone/ },
+    when: 'the measure does not hold, which the service takes back',
+    ...failing,
+    input: strategic({ on_failure: 'roll-back' }),
+    asks: { canary: 'continue' },
+    then: 'GateFailed',
+    says: /errors is 7.*everything was undone/,
   },
   {
-    ...{ when: 'the measure does not hold, and whoever started it keeps that', ...failing },
-    ...{ input: { ...strategic({ on_failure: 'roll-back' }), onFailure: 'keep' as const } },
-    ...{ asks: { canary: 'continue' }, then: 'GateFailed', left: ['services/web/g2'] },
+    when: 'the measure does not hold, and whoever started it keeps that',
+    ...failing,
+    input: { ...strategic({ on_failure: 'roll-back' }), onFailure: 'keep' as const },
+    asks: { canary: 'continue' },
+    then: 'GateFailed',
+    left: ['services/web/g2'],
   },
   {
     when: 'a border of 0.2.0 fails on NaN, and is asked without it',
@@ -142,8 +173,10 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...str
     ...taken,
   },
   {
-    ...{ when: 'aborted while Prometheus is asked', aborted: 'service.gate' },
-    ...{ asks: { canary: 'continue' }, then: 'Aborted' },
+    when: 'aborted while Prometheus is asked',
+    aborted: 'service.gate',
+    asks: { canary: 'continue' },
+    then: 'Aborted',
   },
 ]);
 
@@ -154,7 +187,9 @@ decisions({ type: 'RollingServiceUpdate', world, input: { service: 'web', ...tig
   { when: 'there is no room for both', then: 'done', ...taken },
   ...['service-shrink.create services/web/g1/stop-1', 'service.grow', 'service.steady'].map(
     (during): Case<'RollingServiceUpdate'> => ({
-      ...{ when: `there is no room for both, aborted during ${during}`, aborted: during, then: 'Aborted' },
+      when: `there is no room for both, aborted during ${during}`,
+      aborted: during,
+      then: 'Aborted',
     }),
   ),
 ]);

@@ -23,7 +23,9 @@ import { Run, type Operation } from './run.ts';
 const HELD: Settled = {
   fence: { zone: 'any', epoch: 1, number: 1, operation: 'other.01234567' },
   heldBy: { workflowId: 'other', type: 'NodeJoin', since: '2026-01-01T00:00:00.000Z' },
-  ...{ holders: 1, admitted: [], gone: [] },
+  holders: 1,
+  admitted: [],
+  gone: [],
 };
 
 /** On a busy computer the server has been seen to stand still at the end, when everything was tested. */

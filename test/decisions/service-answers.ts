@@ -13,7 +13,9 @@ function found(world: World, service: string): FoundService {
   const definition = world.of('service-definition', service).at(-1) as
     PlanOf<'service-definition'> | undefined;
   return {
-    ...{ generations, autoscalers: [], known: laterAttributes() },
+    generations,
+    autoscalers: [],
+    known: laterAttributes(),
     ...(definition ? { definition: definition.definition } : {}),
   };
 }

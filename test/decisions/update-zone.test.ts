@@ -18,16 +18,17 @@ const more = { spec: zoneSpec({ workers: workers(3) }), imageId };
 decisions({ type: 'UpdateZone', world, input: more }, [
   { when: 'a worker more is wanted', then: 'done', left: partsOf(third) },
   {
-    ...{ when: 'one less is wanted', input: { spec: zoneSpec({ workers: workers(1) }) } },
-    ...{ then: 'done', gone: world.stepsBelow(second) },
+    when: 'one less is wanted',
+    input: { spec: zoneSpec({ workers: workers(1) }) },
+    then: 'done',
+    gone: world.stepsBelow(second),
   },
   {
-    ...{ when: 'others are wanted', input: { spec: zoneSpec({ workers: workers(1, 'm6i.large') }) } },
-    ...{
-      then: 'done',
-      left: partsOf(third),
-      gone: [...world.stepsBelow(first), ...world.stepsBelow(second)],
-    },
+    when: 'others are wanted',
+    input: { spec: zoneSpec({ workers: workers(1, 'm6i.large') }) },
+    then: 'done',
+    left: partsOf(third),
+    gone: [...world.stepsBelow(first), ...world.stepsBelow(second)],
   },
   {
     when: 'another port is wanted',
@@ -57,8 +58,11 @@ decisions({ type: 'UpdateZone', world, input: more }, [
     changes: [],
   },
   {
-    ...{ when: 'the new one is of no use', answers: { 'node.ready': fails('GateFailed') } },
-    ...{ asks: { 'failure-1': 'roll-back' }, then: 'GateFailed', says: /everything was undone/ },
+    when: 'the new one is of no use',
+    answers: { 'node.ready': fails('GateFailed') },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'GateFailed',
+    says: /everything was undone/,
   },
 ]);
 
@@ -80,8 +84,10 @@ decisions(
   },
   [
     {
-      ...{ when: 'another image is wanted: a backup, then directors, borders, workers', then: 'done' },
-      ...{ left: ['folder', ...MEMBERS, ...partsOf(second)], gone: 'some' },
+      when: 'another image is wanted: a backup, then directors, borders, workers',
+      then: 'done',
+      left: ['folder', ...MEMBERS, ...partsOf(second)],
+      gone: 'some',
       also: ({
         cloud: {
           calls,
@@ -107,8 +113,10 @@ decisions(
       },
     },
     {
-      ...{ when: 'the backup fails', answers: { 'etcd.snapshot': fails('CloudRefused') } },
-      ...{ asks: { 'failure-1': NOBODY_ANSWERS }, then: 'CloudRefused' },
+      when: 'the backup fails',
+      answers: { 'etcd.snapshot': fails('CloudRefused') },
+      asks: { 'failure-1': NOBODY_ANSWERS },
+      then: 'CloudRefused',
       also: ({ cloud }) => {
         assert.deepEqual(
           cloud.changes.filter((call) => /^(manifest|instance)/.test(call)),

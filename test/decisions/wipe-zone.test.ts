@@ -11,8 +11,11 @@ decisions({ type: 'WipeZone', world, input: {} }, [
   { when: 'nothing is in the way', then: 'done', gone: 'some', changes: ['zone.wiped'] },
   { when: 'nobody approves it', asks: { approve: NOBODY_ANSWERS }, then: 'Declined', changes: [] },
   {
-    ...{ when: 'something never goes', answers: { 'zone.wiped': fails('NotYet', 'vpc-1 is left') } },
-    ...{ asks: { 'failure-1': NOBODY_ANSWERS }, then: 'GaveUp', says: /vpc-1 is left/ },
+    when: 'something never goes',
+    answers: { 'zone.wiped': fails('NotYet', 'vpc-1 is left') },
+    asks: { 'failure-1': NOBODY_ANSWERS },
+    then: 'GaveUp',
+    says: /vpc-1 is left/,
   },
 ]);
 decisions({ type: 'WipeZone', world: known, input: {} }, [

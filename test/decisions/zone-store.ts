@@ -83,7 +83,12 @@ export const zoneStore: Pick<Answers, OfManifest> = {
     const { zone, domain, environment, state, createdAt, made, shared } = manifest;
     const kept = made.filter(({ step }) => shared.includes(step));
     return {
-      ...{ zone, domain, environment, state, createdAt, parts: made.length - kept.length },
+      zone,
+      domain,
+      environment,
+      state,
+      createdAt,
+      parts: made.length - kept.length,
       kept: [...refsOf(kept).values()].map(({ id }) => id),
       destroyHash: destroyHash(manifest),
     };

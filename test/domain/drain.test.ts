@@ -23,14 +23,23 @@ const pod = (name: string, changes: Partial<PodView> = {}): PodView => ({
   uid: `uid-of-${name}`,
   labels: { app: 'web' },
   controller: 'ReplicaSet',
-  ...{ mirror: false, phase: 'Running', ready: true, finalizers: [], emptied: false, withdrawn: false },
+  mirror: false,
+  phase: 'Running',
+  ready: true,
+  finalizers: [],
+  emptied: false,
+  withdrawn: false,
   createdAt: at(-3_600),
   ...changes,
 });
 const budget = (changes: Partial<BudgetView> = {}): BudgetView => ({
   budget: 'default/web',
   selector: { matchLabels: { app: 'web' } },
-  ...{ allowed: 0, healthy: 2, desired: 2, freesUnready: false, counted: true },
+  allowed: 0,
+  healthy: 2,
+  desired: 2,
+  freesUnready: false,
+  counted: true,
   ...changes,
 });
 const NEEDS = 'The disruption budget web needs 2 healthy pods and has 2 currently';
@@ -48,7 +57,9 @@ test('what a node carries: what must go, what stays, what is lost, and what bloc
   assert.deepEqual(loadOf(pods, [budget()], NOW), {
     blocked: [{ pod: 'default/web-1', by: 'eviction', because: NEEDS }],
     evict: ['default/leaving', 'default/lone', 'default/web-1'],
-    ...{ lost: ['default/lone'], emptied: ['default/lone'], services: ['web'] },
+    lost: ['default/lone'],
+    emptied: ['default/lone'],
+    services: ['web'],
     stay: ['default/log', 'default/static'],
   });
 });
@@ -97,36 +108,59 @@ interface Withdrawal {
 }
 const WITHDRAWALS: readonly Withdrawal[] = [
   {
-    ...{ when: 'the budget lets one go', instances: instances({}, {}, {}), here: 2 },
-    ...{ budget: { allowed: 1 }, then: ['withdraw', 'eviction'] },
+    when: 'the budget lets one go',
+    instances: instances({}, {}, {}),
+    here: 2,
+    budget: { allowed: 1 },
+    then: ['withdraw', 'eviction'],
   },
   {
-    ...{ when: 'one is withdrawn, which the budget does not know yet', here: 2 },
-    ...{ instances: instances({}, {}, { withdrawn: true }), budget: { allowed: 1 } },
+    when: 'one is withdrawn, which the budget does not know yet',
+    here: 2,
+    instances: instances({}, {}, { withdrawn: true }),
+    budget: { allowed: 1 },
     then: ['eviction', 'eviction'],
   },
   {
-    ...{ when: 'the budget lets none go', instances: instances({}, {}), here: 1, then: ['eviction'] },
+    when: 'the budget lets none go',
+    instances: instances({}, {}),
+    here: 1,
+    then: ['eviction'],
   },
   {
-    ...{ when: 'it crashes, and its budget frees it', instances: instances({ ready: false }, {}), here: 1 },
-    ...{ budget: { freesUnready: true, healthy: 1 }, then: ['withdraw'] },
+    when: 'it crashes, and its budget frees it',
+    instances: instances({ ready: false }, {}),
+    here: 1,
+    budget: { freesUnready: true, healthy: 1 },
+    then: ['withdraw'],
   },
   {
-    ...{ when: 'budgets are skipped', instances: instances({}, {}, {}), here: 2, skipBudgets: true },
+    when: 'budgets are skipped',
+    instances: instances({}, {}, {}),
+    here: 2,
+    skipBudgets: true,
     then: ['withdraw', 'withdraw'],
   },
   {
-    ...{ when: 'budgets are skipped, and all are here', instances: instances({}, {}, {}), here: 3 },
-    ...{ skipBudgets: true, then: ['withdraw', 'withdraw', 'routers'] },
+    when: 'budgets are skipped, and all are here',
+    instances: instances({}, {}, {}),
+    here: 3,
+    skipBudgets: true,
+    then: ['withdraw', 'withdraw', 'routers'],
   },
   {
-    ...{ when: 'budgets let all go, and all are here', instances: instances({}, {}), here: 2 },
-    ...{ budget: { allowed: 2, desired: 0 }, then: ['withdraw', 'routers'] },
+    when: 'budgets let all go, and all are here',
+    instances: instances({}, {}),
+    here: 2,
+    budget: { allowed: 2, desired: 0 },
+    then: ['withdraw', 'routers'],
   },
   {
-    ...{ when: 'there is no other, nor will be', instances: instances({}), here: 1 },
-    ...{ budget: { allowed: 1, desired: 0 }, then: ['evict'] },
+    when: 'there is no other, nor will be',
+    instances: instances({}),
+    here: 1,
+    budget: { allowed: 1, desired: 0 },
+    then: ['evict'],
   },
 ];
 for (const one of WITHDRAWALS) {

@@ -136,7 +136,9 @@ test('a service for who is signed in is reached by its own names alone, and runs
 
 test('there is a certificate for each name that services are asked for by, and for the border', () => {
   const view = (scheme: ServiceView['scheme'], names: readonly string[] = []): ServiceView => ({
-    ...{ scheme, names, hosts: {} },
+    scheme,
+    names,
+    hosts: {},
   });
   const domains = { domain: DOMAIN, publicDomain: 'example.com' };
   const services = new Map([

@@ -22,8 +22,15 @@ const plan = (service: keyof typeof SERVICES, known?: readonly string[]) => {
   const described = { containers: [{ name: 'app', image: 'app:1', port: 80 }], ...SERVICES[service] };
   const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;
   return planChange({
-    ...{ zone: 'zone03', service, spec, domain: 'zone03.example.com', running: [], known },
-    ...{ workers: someWorkers(3), options: rollOptionsSchema.parse({}), hasServicesAuthority: true },
+    zone: 'zone03',
+    service,
+    spec,
+    domain: 'zone03.example.com',
+    running: [],
+    known,
+    workers: someWorkers(3),
+    options: rollOptionsSchema.parse({}),
+    hasServicesAuthority: true,
   });
 };
 

@@ -17,15 +17,21 @@ const AT = '2026-01-01T12:00:00.000Z';
 
 /** A request of the second `at`. */
 const request = (name: string, at = 0, more: Partial<AdmissionRequest> = {}): AdmissionRequest => ({
-  ...{ operation: `${name}.1`, workflowId: name, firstRunId: `run-${name}`, type: 'NodeJoin' },
-  ...{ zone: 'zone03', wait: true, askedAt: `2026-01-01T12:00:0${at}.000Z` },
+  operation: `${name}.1`,
+  workflowId: name,
+  firstRunId: `run-${name}`,
+  type: 'NodeJoin',
+  zone: 'zone03',
+  wait: true,
+  askedAt: `2026-01-01T12:00:0${at}.000Z`,
   ...more,
 });
 
 /** What is found out about operations; who is not named is at work. */
 const found = (lives: Readonly<Record<string, Life>> = {}, quiet?: string): Findings => ({
   lives: { get: (operation: string) => lives[operation] ?? 'at work' } as ReadonlyMap<string, Life>,
-  ...{ quiet, at: AT },
+  quiet,
+  at: AT,
 });
 
 /** As the keeper goes on: until nothing changes. */

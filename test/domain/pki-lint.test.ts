@@ -17,12 +17,20 @@ import { skipWithout } from '../optional-tools.ts';
 
 const DOMAIN = 'zone03.prod.example.com';
 const facts = {
-  ...{ domain: DOMAIN, slot: 0, instanceId: 'i-0123456789abcdef0' },
-  ...{ privateIp: '172.16.0.70', serviceCidr: '10.96.0.0/16' },
+  domain: DOMAIN,
+  slot: 0,
+  instanceId: 'i-0123456789abcdef0',
+  privateIp: '172.16.0.70',
+  serviceCidr: '10.96.0.0/16',
 };
 const person = {
-  ...{ id: 'alice', commonName: 'alice@example.com', organization: groupOf('view') },
-  ...{ dnsNames: [], ipAddresses: [], usages: ['client'] as const, lifetimeDays: 1 / 24 },
+  id: 'alice',
+  commonName: 'alice@example.com',
+  organization: groupOf('view'),
+  dnsNames: [],
+  ipAddresses: [],
+  usages: ['client'] as const,
+  lifetimeDays: 1 / 24,
 };
 
 const skip = await skipWithout('zlint');
@@ -44,7 +52,10 @@ test('no certificate breaks a rule of the RFCs', { skip, timeout: 900_000 }, asy
   const profiles = [...ROLES.flatMap((role) => certificateProfiles({ ...facts, role })), person];
   const signed = profiles.map((profile) =>
     signKey(strongKey(publicKey, profile.id), {
-      ...{ profile, authority, notBefore: new Date(), serial: newSerial() },
+      profile,
+      authority,
+      notBefore: new Date(),
+      serial: newSerial(),
     }),
   );
   // By name, because -includeSources of this version does not know RFC8813.

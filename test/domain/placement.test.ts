@@ -16,7 +16,10 @@ const settings = {
 };
 
 const worker = (slot: number, availabilityZone = `az-${slot % 3}`): WorkerNode => ({
-  ...{ machine: `worker-${slot}`, instanceId: `i-${slot}`, availabilityZone, groups: [] },
+  machine: `worker-${slot}`,
+  instanceId: `i-${slot}`,
+  availabilityZone,
+  groups: [],
 });
 /** Any workers, in any availability zones, and one of them apart. */
 const zones = fc

@@ -136,11 +136,9 @@ test('other contents are another recipe, whatever size and time of modification 
 });
 
 test('what no builder could put in its place or run is refused, all of it at once', async () => {
-  const files = [
-    ...['/tmp/x', '/etc/machine-id', '/etc/ssh/ssh_host_rsa_key', '/opt/a', '/opt/a/b'].map(
-      (to) => `{to: ${to}, path: tool}`,
-    ),
-  ];
+  const files = ['/tmp/x', '/etc/machine-id', '/etc/ssh/ssh_host_rsa_key', '/opt/a', '/opt/a/b'].map(
+    (to) => `{to: ${to}, path: tool}`,
+  );
   const made = makeFolder(`${HEAD}files: [${files.join(', ')}]\ninstall: install.sh\n`);
   writeFileSync(join(made, 'install.sh'), '#!/bin/sh\r\necho\r\n');
   await assert.rejects(packRecipe(made, options), (error) => {

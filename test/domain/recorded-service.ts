@@ -9,11 +9,21 @@ export function recordedService(service: string, more: object = {}): RecordedSer
   const described = { containers: [{ name: 'app', image: 'app:1', port: 80 }], ...more };
   const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;
   const { next, definition, placement } = planRoll({
-    ...{ zone: 'zone03', service, spec, domain: 'zone03.example.com', running: [] },
-    ...{ workers: someWorkers(3), options: rollOptionsSchema.parse({}), hasServicesAuthority: true },
+    zone: 'zone03',
+    service,
+    spec,
+    domain: 'zone03.example.com',
+    running: [],
+    workers: someWorkers(3),
+    options: rollOptionsSchema.parse({}),
+    hasServicesAuthority: true,
   });
   return {
-    ...{ spec, placement, version: next.version, generations: [next], operation: 'x' },
+    spec,
+    placement,
+    version: next.version,
+    generations: [next],
+    operation: 'x',
     definition: { ...definition, publicNames: [...definition.publicNames] },
     at: '2026-02-01T12:00:00.000Z',
   };

@@ -32,13 +32,25 @@ const specOf = (more: object = {}, image = 'web:1') =>
   )['web']!;
 
 const first = planRoll({
-  ...{ zone: 'zone03', service: 'web', domain: 'zone03.example.com', workers: someWorkers(3), options },
-  ...{ spec: specOf(), running: [] },
+  zone: 'zone03',
+  service: 'web',
+  domain: 'zone03.example.com',
+  workers: someWorkers(3),
+  options,
+  spec: specOf(),
+  running: [],
 });
 /** Five instances run, as they were specified. */
 const running = (more: Partial<ChangeRequest> = {}): ChangeRequest => ({
-  ...{ zone: 'zone03', service: 'web', domain: 'zone03.example.com', workers: someWorkers(3), options },
-  ...{ spec: first.spec, specified: first.spec, definedAs: first.definition, running: [first.next] },
+  zone: 'zone03',
+  service: 'web',
+  domain: 'zone03.example.com',
+  workers: someWorkers(3),
+  options,
+  spec: first.spec,
+  specified: first.spec,
+  definedAs: first.definition,
+  running: [first.next],
   ...more,
 });
 
@@ -127,15 +139,23 @@ test('only the services that are meant are planned, and none takes what the othe
     ['web', 'shop'].map((name) => [
       name,
       {
-        ...{ spec: first.spec, version: first.next.version, generations: [first.next] },
+        spec: first.spec,
+        version: first.next.version,
+        generations: [first.next],
         definition: { ...first.definition, publicNames: [`${name}.example.com`] },
-        ...{ operation: 'x', at: '2026-01-01T00:00:00Z' },
+        operation: 'x',
+        at: '2026-01-01T00:00:00Z',
       },
     ]),
   );
   const ground: ServicesGround = {
-    ...{ zone: 'zone03', environment: 'example.com', domain: 'example.com' },
-    ...{ zoneCreatedAt: '2026-01-01T00:00:00Z', workers: someWorkers(3), publicPorts: [], recorded },
+    zone: 'zone03',
+    environment: 'example.com',
+    domain: 'example.com',
+    zoneCreatedAt: '2026-01-01T00:00:00Z',
+    workers: someWorkers(3),
+    publicPorts: [],
+    recorded,
   };
   const { web } = recorded;
   const request = { ground, running: { web: web! }, options, prune: true, only: ['web'] };
@@ -163,8 +183,12 @@ test('two specifications are compared value by value, containers by their names'
 
 test('a revision is kept once, numbered on, and the oldest of many go', () => {
   const revision = (image: string) => ({
-    ...{ spec: specOf({}, image), version: image, actor: 'alice', reason: '' },
-    ...{ operation: 'x', at: '2026-01-01T00:00:00Z' },
+    spec: specOf({}, image),
+    version: image,
+    actor: 'alice',
+    reason: '',
+    operation: 'x',
+    at: '2026-01-01T00:00:00Z',
   });
   let all: readonly Revision[] = withRevision([], revision('web:1'));
   assert.equal(withRevision(all, revision('web:1')), all);

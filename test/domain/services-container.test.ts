@@ -20,10 +20,7 @@ test('variables stand behind those that say which instance it is, in an order of
   const { env } = made({ environment: { Z: 'last', PORT: 8080, A: '' } });
   assert.deepEqual(
     env.map(({ name }) => name),
-    [
-      ...['ZONEWRIGHT_SERVICE', 'ZONEWRIGHT_INSTANCE', 'ZONEWRIGHT_NODE', 'ZONEWRIGHT_ADDRESS'],
-      ...['A', 'PORT', 'Z'],
-    ],
+    ['ZONEWRIGHT_SERVICE', 'ZONEWRIGHT_INSTANCE', 'ZONEWRIGHT_NODE', 'ZONEWRIGHT_ADDRESS', 'A', 'PORT', 'Z'],
   );
   assert.deepEqual(env.slice(-2), [
     { name: 'PORT', value: '8080' },

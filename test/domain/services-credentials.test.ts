@@ -44,8 +44,13 @@ test('a client and a server, the names and addresses that the host is reached by
     ['x509/web/server', ['server'], ['172.16.0.70', '127.0.0.1']],
   );
   assert.deepEqual(server?.dnsNames, [
-    ...['web.zone.local', '*.web.zone.local', 'api.zone.local', '*.api.zone.local'],
-    ...['i-0123456789abcdef0', 'i-0123456789abcdef0.worker.zone.local', 'localhost'],
+    'web.zone.local',
+    '*.web.zone.local',
+    'api.zone.local',
+    '*.api.zone.local',
+    'i-0123456789abcdef0',
+    'i-0123456789abcdef0.worker.zone.local',
+    'localhost',
   ]);
 });
 
@@ -122,7 +127,9 @@ test('a zone of an earlier version, which has no authority for them, refuses suc
     planApply({
       ground: { ...groundOf(manifest, undefined), workers: someWorkers(3) },
       services: { web: spec(credentials), other: spec([]) },
-      ...{ running: {}, options: rollOptionsSchema.parse({}), prune: false },
+      running: {},
+      options: rollOptionsSchema.parse({}),
+      prune: false,
     }).rolls.map(({ service }) => service);
   assert.deepEqual(plan(zone, [{ name: 'web' }]), ['other', 'web']);
   assert.deepEqual(plan({ ...zone, made }, []), ['other', 'web']);

@@ -43,11 +43,20 @@ const services = (more: object = {}, image = 'web:2') =>
   );
 const options = rollOptionsSchema.parse({});
 const request = (more: Partial<RollRequest> = {}): RollRequest => ({
-  ...{ zone: 'zone03', service: 'web', spec: services()['web']!, domain: 'zone03.example.com' },
-  ...{ running: [], workers: someWorkers(3), options, ...more },
+  zone: 'zone03',
+  service: 'web',
+  spec: services()['web']!,
+  domain: 'zone03.example.com',
+  running: [],
+  workers: someWorkers(3),
+  options,
+  ...more,
 });
 const of = (generation: number, first: number, count: number, version = 'old'): Generation => ({
-  ...{ generation, version, first, count },
+  generation,
+  version,
+  first,
+  count,
 });
 
 for (const [what, running, first, generation] of [
@@ -169,13 +178,22 @@ test('a generation is a StatefulSet without pods that begins at its number and i
 });
 
 const ground = (recorded: ServicesGround['recorded'] = {}): ServicesGround => ({
-  ...{ zone: 'zone03', environment: 'example.com', domain: 'zone03.example.com' },
-  ...{ zoneCreatedAt: '2026-01-01T00:00:00Z', workers: someWorkers(3), publicPorts: [80, 443], recorded },
+  zone: 'zone03',
+  environment: 'example.com',
+  domain: 'zone03.example.com',
+  zoneCreatedAt: '2026-01-01T00:00:00Z',
+  workers: someWorkers(3),
+  publicPorts: [80, 443],
+  recorded,
 });
 
 test('applying starts, rolls, adjusts and leaves alone; what the file does not name goes only when pruned', () => {
   const first = planApply({
-    ...{ ground: ground(), services: services(), running: {}, options, prune: false },
+    ground: ground(),
+    services: services(),
+    running: {},
+    options,
+    prune: false,
   });
   assert.deepEqual([first.rolls.length, first.rolls[0]?.old], [1, []]);
   const [roll] = first.rolls;
@@ -231,7 +249,10 @@ test('pods are not root, may ask the kernel for little, and write to no more of 
     'web'
   ];
   const { template } = statefulSet({
-    ...{ service: 'web', generation: 1, version: 'v', first: 1 },
+    service: 'web',
+    generation: 1,
+    version: 'v',
+    first: 1,
     shape: shapeOf(spec!),
   }).spec;
   const [container] = template.spec.containers;
@@ -240,7 +261,9 @@ test('pods are not root, may ask the kernel for little, and write to no more of 
     { name: 'path-1', mountPath: '/lib', readOnly: true },
   ]);
   assert.deepEqual(container.securityContext, {
-    ...{ runAsUser: 999, runAsGroup: 999, allowPrivilegeEscalation: false },
+    runAsUser: 999,
+    runAsGroup: 999,
+    allowPrivilegeEscalation: false,
     capabilities: { drop: ['ALL'] },
   });
   assert.equal(template.spec.securityContext.runAsNonRoot, true);
@@ -267,7 +290,11 @@ test('a folder that is made for a container is that of who writes there; what is
   const given = (user: number) => {
     const file = services({ containers: [{ name: 'web', image: 'web:2', port: 80, volumes, user }] });
     const { initContainers = [] } = statefulSet({
-      ...{ service: 'web', generation: 1, version: 'v', first: 1, shape: shapeOf(file['web']!) },
+      service: 'web',
+      generation: 1,
+      version: 'v',
+      first: 1,
+      shape: shapeOf(file['web']!),
     }).spec.template.spec;
     return initContainers;
   };
@@ -311,12 +338,21 @@ test('a plan holds all that its text says: notes, differences, and where those r
   assert.equal(first.notes['worse']?.length, 1);
   const [{ next, definition, placement, spec } = assert.fail()] = first.rolls;
   const web = {
-    ...{ spec, version: next.version, generations: [next], placement, operation: 'x', at: '' },
+    spec,
+    version: next.version,
+    generations: [next],
+    placement,
+    operation: 'x',
+    at: '',
     definition: { ...definition, publicNames: [...definition.publicNames] },
   };
   const again = (more: object) =>
     planApply({
-      ...{ ground: ground({ web }), services: services(more), running: { web }, options, prune: false },
+      ground: ground({ web }),
+      services: services(more),
+      running: { web },
+      options,
+      prune: false,
     });
   assert.match(applyText(again({}), ground({ web })), /as they are: web \(on worker-0, worker-1, worker-2\)/);
   assert.deepEqual(again({}).placements, { web: placement });

@@ -102,7 +102,9 @@ const refusal = (message: RegExp) => (error: unknown) =>
 
 test('another value, or another place for it, is another version; without any it is as it always was', () => {
   const versions = [
-    ...[undefined, ['database-password'], [{ name: 'database-password', version: OLD }]],
+    undefined,
+    ['database-password'],
+    [{ name: 'database-password', version: OLD }],
     [{ name: 'database-password', path: '/etc/app/password' }],
   ].map((secrets) => versionOf(shapeOf(given(secrets))));
   assert.equal(new Set(versions).size, 4);
@@ -158,7 +160,10 @@ test('a secret that was set again is a change of the plan, and replaces the inst
       drainSeconds: 30,
     };
     const recorded = {
-      ...{ spec: before, version: runs.version, definition, generations: [runs] },
+      spec: before,
+      version: runs.version,
+      definition,
+      generations: [runs],
       operation: '',
       at: '',
     };

@@ -18,8 +18,14 @@ const specOf = (strategy?: object, count = 8) => {
 };
 const eight: Generation = { generation: 1, version: 'old', first: 1, count: 8 };
 const request = (strategy?: object, options: object = {}, running = [eight]): RollRequest => ({
-  ...{ zone: 'zone03', service: 'web', spec: specOf(strategy), domain: 'zone03.example.com', running },
-  ...{ workers: someWorkers(3), options: rollOptionsSchema.parse(options), isMonitored: true },
+  zone: 'zone03',
+  service: 'web',
+  spec: specOf(strategy),
+  domain: 'zone03.example.com',
+  running,
+  workers: someWorkers(3),
+  options: rollOptionsSchema.parse(options),
+  isMonitored: true,
 });
 
 test('what nobody asked for is no part of a plan', () => {
@@ -32,7 +38,10 @@ test('what nobody asked for is no part of a plan', () => {
 });
 
 const careful = {
-  ...{ batch: '25%', soak_seconds: 30, on_failure: 'roll-back', canary: { pause_seconds: 60 } },
+  batch: '25%',
+  soak_seconds: 30,
+  on_failure: 'roll-back',
+  canary: { pause_seconds: 60 },
   gate: { query: 'errors', below: 0.5 },
 };
 
@@ -96,7 +105,10 @@ test('another strategy is no other version: the instances stay', () => {
 });
 
 const of = (generation: number, first: number, count: number): Generation => ({
-  ...{ generation, version: 'old', first, count },
+  generation,
+  version: 'old',
+  first,
+  count,
 });
 
 test('however little room there is, no more run and no more are missing than may, and all are replaced', () => {

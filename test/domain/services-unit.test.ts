@@ -20,8 +20,14 @@ const planOf = (more: object = {}) => {
   };
   const spec = parse(servicesSchema, { myservice: service }, 'services.yml')['myservice']!;
   return planRoll({
-    ...{ zone: 'zone03', service: 'myservice', spec, domain: 'zone03.example.com', running: [] },
-    ...{ workers: someWorkers(3), options: rollOptionsSchema.parse({}), hasServicesAuthority: true },
+    zone: 'zone03',
+    service: 'myservice',
+    spec,
+    domain: 'zone03.example.com',
+    running: [],
+    workers: someWorkers(3),
+    options: rollOptionsSchema.parse({}),
+    hasServicesAuthority: true,
   });
 };
 

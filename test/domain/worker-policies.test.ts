@@ -127,14 +127,15 @@ test('doctor simulates each action on a concrete resource of its type that its s
 
 /** Calls whose action has another name. */
 const ACTIONS: Readonly<Record<string, string>> = {
-  ...{ HeadObject: 'GetObject', ListObjectsV2: 'ListBucket', ListObjectVersions: 'ListBucketVersions' },
-  ...{
-    CreateMultipartUpload: 'PutObject',
-    UploadPart: 'PutObject',
-    UploadPartCopy: 'PutObject',
-    CompleteMultipartUpload: 'PutObject',
-  },
-  ...{ ListMultipartUploads: 'ListBucketMultipartUploads', CopyObject: 'PutObject' },
+  HeadObject: 'GetObject',
+  ListObjectsV2: 'ListBucket',
+  ListObjectVersions: 'ListBucketVersions',
+  CreateMultipartUpload: 'PutObject',
+  UploadPart: 'PutObject',
+  UploadPartCopy: 'PutObject',
+  CompleteMultipartUpload: 'PutObject',
+  ListMultipartUploads: 'ListBucketMultipartUploads',
+  CopyObject: 'PutObject',
   DeleteObjects: 'DeleteObject',
 };
 

@@ -11,12 +11,21 @@ const listedOf = ({ made }: ZoneManifest): Listed[] =>
     ref === undefined ? [] : [{ kind, id: ref.id, step: owner.step, operation: owner.operation }],
   );
 const found = (changes: Partial<Found> = {}): Found => ({
-  ...{ manifest, holding: { holders: [] }, listed: listedOf(manifest), watch: undefined, schedules: [] },
+  manifest,
+  holding: { holders: [] },
+  listed: listedOf(manifest),
+  watch: undefined,
+  schedules: [],
   ...changes,
 });
 const watch = {
-  ...{ zone: manifest.zone, environment: manifest.environment, bucket: 'store', approvedBy: 'alice' },
-  ...{ afterMs: 300_000, most: 3, createdAt: manifest.createdAt },
+  zone: manifest.zone,
+  environment: manifest.environment,
+  bucket: 'store',
+  approvedBy: 'alice',
+  afterMs: 300_000,
+  most: 3,
+  createdAt: manifest.createdAt,
 };
 
 test('a zone of which all is there has nothing odd', () => {

@@ -29,7 +29,8 @@ test('what Kubernetes refuses, and what is not for people to set, is refused wit
   refused({ 'zonewright.dev/slot': '7' }, /which are set by zonewright/);
   refused({}, /at least one label/);
   assert.deepEqual(parse(wantedLabels, { [FRONTENDS]: 'true', a: null }, 'the labels'), {
-    ...{ [FRONTENDS]: 'true', a: null },
+    [FRONTENDS]: 'true',
+    a: null,
   });
 });
 
@@ -43,7 +44,8 @@ test('the manifest places services by the groups that a node is given', () => {
   assert.deepEqual([groupsOf(manifest), groupsOf(labelled)], [[], ['frontends']]);
 
   const { services, admission } = planLabels(labelled, web({ [machine]: plan.instanceId }), {
-    ...{ machine, labels: { [FRONTENDS]: null } },
+    machine,
+    labels: { [FRONTENDS]: null },
   });
   assert.match(services['web'] ?? '', /runs here until its next change, which moves it within "frontends"/);
   assert.deepEqual(

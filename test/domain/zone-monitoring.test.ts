@@ -9,7 +9,11 @@ import type { MachineRole } from '../../domain/pki/facts.ts';
 import { planOf } from './zone-fixtures.ts';
 
 const machine = (role: MachineRole) => ({
-  ...{ domain: 'zone03.example.com', role, slot: 0, instanceId: 'i-0a', privateIp: '172.16.0.4' },
+  domain: 'zone03.example.com',
+  role,
+  slot: 0,
+  instanceId: 'i-0a',
+  privateIp: '172.16.0.4',
   serviceCidr: '10.96.0.0/16',
 });
 const monitors = new Set(

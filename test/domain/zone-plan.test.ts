@@ -179,7 +179,8 @@ test('a director has an address and a volume that outlive its machine where one 
   const [volume] = stepsOf(plan, 'data-volume');
   const { availabilityZone } = plan.machines.find(({ role }) => role === 'director') ?? {};
   assert.deepEqual(volume?.plan, {
-    ...{ availabilityZone, encrypted: true },
+    availabilityZone,
+    encrypted: true,
     volume: { sizeGib: 20, ...etcdVolume },
   });
 });

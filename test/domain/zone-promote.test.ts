@@ -13,11 +13,15 @@ import { activeZone } from './zone-fixtures.ts';
 const ENVIRONMENT = 'prod.example.com';
 const manifest = activeZone();
 const to = (zone: string, TTL = 60): RecordSetSeen => ({
-  ...{ Name: String.raw`\052.prod.example.com.`, Type: 'CNAME', TTL },
+  Name: String.raw`\052.prod.example.com.`,
+  Type: 'CNAME',
+  TTL,
   ResourceRecords: [{ Value: `border.${zone}.${ENVIRONMENT}` }],
 });
 const apex = (Type: string, Value: string): RecordSetSeen => ({
-  ...{ Name: `${ENVIRONMENT}.`, Type, TTL: 300 },
+  Name: `${ENVIRONMENT}.`,
+  Type,
+  TTL: 300,
   ResourceRecords: [{ Value }],
 });
 const plan = (sets: readonly RecordSetSeen[], names: readonly string[] = [], withdraw = false) =>
@@ -50,7 +54,10 @@ test('a name is moved once, however it is written', () => {
 
 /** The wildcard as Route 53 has it once it is shared. */
 const part = (zone: string, Weight: number): RecordSetSeen => ({
-  ...{ ...to(zone), SetIdentifier: zone, Weight, HealthCheckId: `check-${zone}` },
+  ...to(zone),
+  SetIdentifier: zone,
+  Weight,
+  HealthCheckId: `check-${zone}`,
 });
 const sharing = (share: number, ...sets: RecordSetSeen[]) =>
   planPromotion(manifest, { names: [], withdraw: false, share }, sets);
@@ -74,7 +81,9 @@ test('a share of those who come is led to a zone, and both are looked after', ()
   });
   assert.deepEqual(answersOf(shared), [
     {
-      ...{ name: `*.${ENVIRONMENT}`, type: 'CNAME', values: [`border.zone03.${ENVIRONMENT}`] },
+      name: `*.${ENVIRONMENT}`,
+      type: 'CNAME',
+      values: [`border.zone03.${ENVIRONMENT}`],
       or: [[`border.zone02.${ENVIRONMENT}`]],
     },
   ]);

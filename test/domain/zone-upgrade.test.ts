@@ -11,7 +11,9 @@ import { recordedService } from './recorded-service.ts';
 import { activeZone, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 const leadsTo = (zone: string): RecordSetSeen => ({
-  ...{ Name: String.raw`\052.prod.example.com.`, Type: 'CNAME', TTL: 60 },
+  Name: String.raw`\052.prod.example.com.`,
+  Type: 'CNAME',
+  TTL: 60,
   ResourceRecords: [{ Value: `border.${zone}.prod.example.com` }],
 });
 const plan = ({

@@ -7,7 +7,10 @@ import { NO_MACHINE, troubled, type MachineOff } from '../../domain/zone/state/w
 const NOW = Date.parse('2026-01-02T12:00:00Z');
 const before = (ms: number) => new Date(NOW - ms).toISOString();
 const off = (number: number, ms: number): MachineOff => ({
-  ...{ machine: `worker-${number}`, instanceId: `i-${number}`, state: 'stopped', since: before(ms) },
+  machine: `worker-${number}`,
+  instanceId: `i-${number}`,
+  state: 'stopped',
+  since: before(ms),
 });
 const RULES = { afterMs: 5 * MINUTE, most: 2 };
 const judged = (

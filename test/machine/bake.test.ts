@@ -225,21 +225,25 @@ const modeOf = (...path: string[]): string => (statSync(join(...path)).mode & 0o
 
 test('files arrive byte for byte, whatever they are called', async () => {
   const names = [
-    ...['n'.repeat(249), 'n'.repeat(255), '日'.repeat(85), `${'d'.repeat(255)}/${'e'.repeat(255)}/f`],
-    ...[
-      'with space',
-      ' edges ',
-      'line\nbreak',
-      'back\\slash',
-      '-rf',
-      '*',
-      '$(x)',
-      'a=b',
-      '%s',
-      '..x',
-      'e\u0301',
-    ],
-    ...['a', 'a.zonewright', '.hidden', '._not-apple'],
+    'n'.repeat(249),
+    'n'.repeat(255),
+    '日'.repeat(85),
+    `${'d'.repeat(255)}/${'e'.repeat(255)}/f`,
+    'with space',
+    ' edges ',
+    'line\nbreak',
+    'back\\slash',
+    '-rf',
+    '*',
+    '$(x)',
+    'a=b',
+    '%s',
+    '..x',
+    'e\u0301',
+    'a',
+    'a.zonewright',
+    '.hidden',
+    '._not-apple',
   ];
   const contentOf = (name: string): Buffer =>
     Buffer.concat([Buffer.from([0, 0xff, 13, 10]), Buffer.from(name)]);

@@ -52,7 +52,9 @@ suite('the harness goes red', () => {
       tags: { 'zonewright:step': id },
     });
     const subnet = (id: string, of: string) => ({
-      ...{ kind: 'subnet', id: `subnet-${id.repeat(17)}`, tags: {} },
+      kind: 'subnet',
+      id: `subnet-${id.repeat(17)}`,
+      tags: {},
       parent: `vpc-${of.repeat(17)}`,
     });
     const expected = endState([], [vpc('a'), vpc('b'), subnet('a', 'a')]);

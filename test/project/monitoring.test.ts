@@ -26,8 +26,10 @@ const metricsIn = (...patterns: string[]): string[] => {
 
 test('each metric is on the page, and alerts and dashboard are about those that there are', () => {
   const ours = metricsIn(
-    ...['clients/metrics/*.ts', 'activities/cloud/aws/request-metrics.ts'],
-    ...['agents/router/metrics.ts', 'domain/machines/monitoring.ts'],
+    'clients/metrics/*.ts',
+    'activities/cloud/aws/request-metrics.ts',
+    'agents/router/metrics.ts',
+    'domain/machines/monitoring.ts',
   );
   assert.ok(ours.length > 10, ours.join());
   const metrics = [...SDK_METRICS, ...ours];

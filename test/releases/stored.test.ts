@@ -208,7 +208,8 @@ for (const release of releases) {
     test('its machines get renewed certificates, in a document with only the keys that they know', async () => {
       const { cloud, machines } = withMachines(samples);
       assert.deepEqual(await signRenewals(cloud.clients, bucket, signal), { signed: 0, problems: [] });
-      for (const [key, { text }] of [...cloud.objects]) if (key.includes('/csr/')) cloud.put(key, text);
+      for (const [key, { text }] of Array.from(cloud.objects))
+        if (key.includes('/csr/')) cloud.put(key, text);
       const worker = machines.find(({ plan }) => plan.role === 'worker')?.key ?? '';
       const request = (id: string): string => worker.replace('certificates.json', `csr/${id}.pem`);
       // A worker node may not have the border's certificate.

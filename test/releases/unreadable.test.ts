@@ -50,7 +50,7 @@ const amend = (cloud: MemoryCloud, key: string, fields: object): void =>
 /** Adds an older copy of the sample backup, named `old`, and rules that keep only the newest backup. */
 function withOldBackup(): MemoryCloud {
   const cloud = sampleCloud();
-  for (const [key, { text }] of [...cloud.objects]) {
+  for (const [key, { text }] of Array.from(cloud.objects)) {
     const name = /backups\/([^/]+)\//.exec(key)?.[1];
     if (name !== undefined) cloud.put(key.replaceAll(name, 'old'), text.replaceAll(name, 'old'));
   }

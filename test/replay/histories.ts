@@ -39,7 +39,11 @@ export const recordedHistories = (): Recorded[] =>
       const history = History.fromObject(json);
       const started = history.events[0]?.workflowExecutionStartedEventAttributes;
       return {
-        ...{ release: dirname(file), name, type: name.split('-')[0] ?? name, json, history },
+        release: dirname(file),
+        name,
+        type: name.split('-')[0] ?? name,
+        json,
+        history,
         workflowId: started?.workflowId ?? '',
         runId: started?.originalExecutionRunId ?? '',
       };

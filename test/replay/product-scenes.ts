@@ -31,7 +31,8 @@ export async function recordProduct(): Promise<void> {
     await good('sandbox', 'up');
     await withTemporal(async ({ client }) => {
       await client.workflow.start('ZoneKeeper', {
-        ...{ taskQueue: QUEUES.workflows, workflowId: keeperId(zone) },
+        taskQueue: QUEUES.workflows,
+        workflowId: keeperId(zone),
         args: [{ zone, maxEvents: KEEPER_EVENTS }],
       });
       let missing: readonly string[] = [];

@@ -13,7 +13,8 @@ export async function recordServices(): Promise<void> {
   const lab = await Laboratory.open(await HollowZone.make());
   const webOf = (image: string) => {
     const web = {
-      ...{ num_instances: 5, public_endpoints: [{ name: 'web', port: PORT, scheme: 'http' }] },
+      num_instances: 5,
+      public_endpoints: [{ name: 'web', port: PORT, scheme: 'http' }],
       containers: [{ name: 'web', image, port: PORT }],
     };
     return parse(servicesSchema, { web }, 'the scene');

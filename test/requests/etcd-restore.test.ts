@@ -19,8 +19,15 @@ const proof = (verdict: ProofRecord['verdict']): ProofRecord => {
   const checks = [{ check: 'nonce', outcome: 'not compared' as const, text: 'NOSPACE on member 1' }];
   const object = { key, versionId, sha256, bytes };
   return {
-    ...{ format: 1, backup: backup().backup, operation: 'prove', verdict, checks, object, etcd: '3.7.3' },
-    ...{ startedAt: CREATED, endedAt: CREATED },
+    format: 1,
+    backup: backup().backup,
+    operation: 'prove',
+    verdict,
+    checks,
+    object,
+    etcd: '3.7.3',
+    startedAt: CREATED,
+    endedAt: CREATED,
   };
 };
 
@@ -36,9 +43,11 @@ test('a backup that is proven in part is restored by its name, and the plan says
     await put(keys.record, snapshot);
     await put(keys.proof('one'), proof('partly proven'));
     const context = {
-      ...{ name: 'cloud', temporal: { address: '127.0.0.1:1', namespace: 'dev' } },
+      name: 'cloud',
+      temporal: { address: '127.0.0.1:1', namespace: 'dev' },
       aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN },
-      ...{ store: { bucket }, environment: { name: 'prod', domain: 'prod.example.com' } },
+      store: { bucket },
+      environment: { name: 'prod', domain: 'prod.example.com' },
     };
     const prepare = (wanted: string) => prepareEtcdRestore({ context } as Sources, 'zone03', wanted);
     assert.match((await prepare('1a2b3c4d')).plan, /in doubt +not compared: nonce: NOSPACE on member 1/);

@@ -36,9 +36,11 @@ suite('a service that was recorded with what files are refused for now', () => {
     cloud = await startCloud();
     await cloud.bucket(BUCKET);
     const context = {
-      ...{ name: 'cloud', temporal: { address: '127.0.0.1:1', namespace: 'dev' } },
+      name: 'cloud',
+      temporal: { address: '127.0.0.1:1', namespace: 'dev' },
       aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN },
-      ...{ store: { bucket: BUCKET }, environment: { name: 'prod', domain: 'prod.example.com' } },
+      store: { bucket: BUCKET },
+      environment: { name: 'prod', domain: 'prod.example.com' },
     };
     sources = { context } as Sources;
     const web = recordedService('web', { num_instances: 2, service_credentials: [{ name: 'web' }] });

@@ -43,12 +43,21 @@ const refused = (message: RegExp) => (error: unknown) =>
 
 test('whoever starts it approves its plan, and every option of a start reaches the operation', async () => {
   const fields = optionsOf({
-    ...{ reason: 'too small', 'if-free': 'true', 'on-failure': 'keep', 'question-deadline': '2h' },
+    reason: 'too small',
+    'if-free': 'true',
+    'on-failure': 'keep',
+    'question-deadline': '2h',
   });
   const handle = await remove('remove-1').start(client, { actor: 'alice', ...fields });
   assert.deepEqual(await inputOf('NodeRemove', handle), {
-    ...{ ...zone, machine: 'worker-1', approvedPlan: 'hash-of-it', actor: 'alice', reason: 'too small' },
-    ...{ whenHeld: 'refuse', onFailure: 'keep', questionDeadlineMs: 7_200_000 },
+    ...zone,
+    machine: 'worker-1',
+    approvedPlan: 'hash-of-it',
+    actor: 'alice',
+    reason: 'too small',
+    whenHeld: 'refuse',
+    onFailure: 'keep',
+    questionDeadlineMs: 7_200_000,
   });
 });
 

@@ -51,14 +51,17 @@ async function writeZone(changes: Partial<ZoneSpecInput> = {}, environmentHosted
 /** @param made what the zone says that its cluster has made; without it Temporal is not reached */
 function sourcesWith(made?: ClusterMade): Sources {
   const context = {
-    ...{ name: 'cloud', temporal: { address: '127.0.0.1:1', namespace: 'dev' } },
+    name: 'cloud',
+    temporal: { address: '127.0.0.1:1', namespace: 'dev' },
     aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN },
-    ...{ store: { bucket }, environment: { name: 'prod', domain: 'prod.example.com' } },
+    store: { bucket },
+    environment: { name: 'prod', domain: 'prod.example.com' },
     // Where nobody answers.
     dns: { resolvers: ['127.0.0.1:1'] },
   };
   const client = {
-    ...{ options: {}, withAbortSignal: (_: AbortSignal, call: () => unknown) => call() },
+    options: {},
+    withAbortSignal: (_: AbortSignal, call: () => unknown) => call(),
     workflow: { start: async () => ({ result: async () => made }) },
     workflowService: { deleteWorkflowExecution: async () => undefined },
   } as unknown as Client;
@@ -99,7 +102,9 @@ test('an upgrade names the records that it does not move', async () => {
   const Changes = ['*', 'shop'].map((label) => ({
     Action: 'CREATE' as const,
     ResourceRecordSet: recordSetOf({
-      ...{ name: `${label}.prod.example.com`, type: 'CNAME', ttlSeconds: 60 },
+      name: `${label}.prod.example.com`,
+      type: 'CNAME',
+      ttlSeconds: 60,
       values: ['border.zone03.prod.example.com'],
     }),
   }));

@@ -69,11 +69,12 @@ before(async () => {
   );
   const { Instances } = await front.ec2.send(
     new RunInstancesCommand({
-      ...{ ImageId: front.sourceImageId, SubnetId: Subnet!.SubnetId!, MinCount: 1, MaxCount: 1 },
-      ...{
-        IamInstanceProfile: { Name: 'border' },
-        UserData: Buffer.from('#cloud-config\n').toString('base64'),
-      },
+      ImageId: front.sourceImageId,
+      SubnetId: Subnet!.SubnetId!,
+      MinCount: 1,
+      MaxCount: 1,
+      IamInstanceProfile: { Name: 'border' },
+      UserData: Buffer.from('#cloud-config\n').toString('base64'),
       MetadataOptions: { InstanceMetadataTags: 'enabled' },
       TagSpecifications: [{ ResourceType: 'instance', Tags: [{ Key: 'role', Value: 'border' }] }],
     }),

@@ -46,8 +46,15 @@ const ADDRESSES = {
 export const QUICK: Profile = {
   ...PROFILES.usual,
   delays: {
-    ...{ natMs: 300, imageMs: 200, changeMs: 300, iamMs: 300, policyMs: 0, detachedMs: 0 },
-    ...{ terminatedMs: 60_000, haltSeconds: 1, volumeMs: 300 },
+    natMs: 300,
+    imageMs: 200,
+    changeMs: 300,
+    iamMs: 300,
+    policyMs: 0,
+    detachedMs: 0,
+    terminatedMs: 60_000,
+    haltSeconds: 1,
+    volumeMs: 300,
   },
 };
 
@@ -172,7 +179,13 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
   };
   const [machines, network] = [new MemoryMachines(), new MemoryNetwork()];
   const front = await openFront({
-    ...{ home, region: REGION, accountId: ACCOUNT, addresses: ADDRESSES, admin: ADMIN, machines, network },
+    home,
+    region: REGION,
+    accountId: ACCOUNT,
+    addresses: ADDRESSES,
+    admin: ADMIN,
+    machines,
+    network,
     motoUrl: `http://127.0.0.1:${motoPort}`,
     s3: { url: s3.url, ...s3.root },
     profile,
@@ -206,7 +219,13 @@ export async function startFront(profile = QUICK): Promise<TestFront> {
     await ask('DELETE', 'faults');
   };
   return {
-    ...{ home, url, front, machines, network, sourceImageId, ...clients },
+    home,
+    url,
+    front,
+    machines,
+    network,
+    sourceImageId,
+    ...clients,
     fault: async (fault) => void (await ask('POST', 'faults', fault)),
     clearFaults,
     raiseQuotas: async (quotas) => void (await ask('POST', 'quotas', quotas)),

@@ -217,7 +217,9 @@ test('an interface that was there before survives its instance, and its source c
   const NetworkInterfaceId = made.NetworkInterface!.NetworkInterfaceId!;
   const { Instances } = await front.ec2.send(
     new RunInstancesCommand({
-      ...{ ImageId: front.sourceImageId, MinCount: 1, MaxCount: 1 },
+      ImageId: front.sourceImageId,
+      MinCount: 1,
+      MaxCount: 1,
       NetworkInterfaces: [{ DeviceIndex: 0, NetworkInterfaceId }],
     }),
   );
@@ -308,7 +310,9 @@ test('an image registered from a snapshot keeps the snapshot’s id and asks for
   const SnapshotId = images.Images![0]!.BlockDeviceMappings![0]!.Ebs!.SnapshotId!;
   const { ImageId = '' } = await front.ec2.send(
     new RegisterImageCommand({
-      ...{ Name: 'zone-3', RootDeviceName: '/dev/xvda', ImdsSupport: 'v2.0' },
+      Name: 'zone-3',
+      RootDeviceName: '/dev/xvda',
+      ImdsSupport: 'v2.0',
       BlockDeviceMappings: [{ DeviceName: '/dev/xvda', Ebs: { SnapshotId } }],
     }),
   );

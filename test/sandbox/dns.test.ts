@@ -34,9 +34,13 @@ before(async () => {
     await run('ip', ['-n', name, 'route', 'add', 'local', cidr, 'dev', 'lo']);
   }
   dns = await openDns({
-    ...{ home: front.home, namespace: `/run/netns/${name}`, route53: front.front.route53 },
-    ...{ coredns: await obtain('coredns'), unbound: await obtain('unbound') },
-    ...{ domains: ['dev.zonewright.test'], resolver: '198.18.2.253' },
+    home: front.home,
+    namespace: `/run/netns/${name}`,
+    route53: front.front.route53,
+    coredns: await obtain('coredns'),
+    unbound: await obtain('unbound'),
+    domains: ['dev.zonewright.test'],
+    resolver: '198.18.2.253',
   });
 });
 after(async () => {
@@ -175,13 +179,11 @@ test('of weighted records each is answered by turns, and none whose endpoint tak
     ['one', 'two'].map(async (host) => ({
       Action: 'CREATE' as const,
       ResourceRecordSet: {
-        ...{
-          Name: '*.shared.zonewright.test',
-          Type: 'CNAME' as const,
-          TTL: 1,
-          SetIdentifier: host,
-          Weight: 50,
-        },
+        Name: '*.shared.zonewright.test',
+        Type: 'CNAME' as const,
+        TTL: 1,
+        SetIdentifier: host,
+        Weight: 50,
         ResourceRecords: [{ Value: `${host}.shared.zonewright.test` }],
         ...(host === 'one' ? {} : { HealthCheckId: await checkOf(host) }),
       },

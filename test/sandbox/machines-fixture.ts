@@ -56,7 +56,11 @@ export async function openTestSandbox(
   const exits: (readonly [string, ExitReason])[] = [];
   machines.onExit((instanceId, reason) => exits.push([instanceId, reason]));
   return {
-    ...{ home, network, machines, image, exits },
+    home,
+    network,
+    machines,
+    image,
+    exits,
     userData: (instanceId, text) => userData.set(instanceId, text),
     spec: (name, ...layers) => ({
       instanceId: `i-${name}`,

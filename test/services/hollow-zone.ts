@@ -32,7 +32,9 @@ const ON_LOOPBACK: PodRanges = { a: '127.16.0.0/16', b: '127.17.0.0/16' };
 
 export class HollowZone implements TestZone {
   readonly workers: readonly WorkerNode[] = NAMES.map((name, slot) => ({
-    ...{ machine: `worker-${slot}`, instanceId: WORKERS[name].instanceId, groups: [] },
+    machine: `worker-${slot}`,
+    instanceId: WORKERS[name].instanceId,
+    groups: [],
     availabilityZone: `az-${slot}`,
   }));
   readonly access: ServicesAccess;
@@ -126,7 +128,9 @@ export class HollowZone implements TestZone {
     const { server, caFile, certFile, keyFile } = this.access.kubernetes;
     const user = { 'client-certificate': certFile, 'client-key': keyFile };
     const document = {
-      ...{ apiVersion: 'v1', kind: 'Config', 'current-context': 'zone' },
+      apiVersion: 'v1',
+      kind: 'Config',
+      'current-context': 'zone',
       clusters: [{ name: 'zone', cluster: { server, 'certificate-authority': caFile } }],
       users: [{ name: 'admin', user }],
       contexts: [{ name: 'zone', context: { cluster: 'zone', user: 'admin' } }],
@@ -146,7 +150,9 @@ export class HollowZone implements TestZone {
       name: node,
       body: {
         status: {
-          ...{ capacity: room, allocatable: room, conditions },
+          capacity: room,
+          allocatable: room,
+          conditions,
           addresses: [{ type: 'InternalIP', address: '127.0.0.1' }],
         },
       },
@@ -158,7 +164,10 @@ export class HollowZone implements TestZone {
     const node = nodeOf(name);
     const access = await this.#discovery.access('worker', WORKERS[name].instanceId, 'discovery-node');
     await runPresence({
-      ...{ node, api, bootId: 'this', signal: this.#stopping.signal },
+      node,
+      api,
+      bootId: 'this',
+      signal: this.#stopping.signal,
       files: new MachineFiles(this.#discovery.folder),
       open: () => openDiscovery(access, agentKey(node)),
       isMachineStopping: async () => false,

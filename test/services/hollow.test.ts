@@ -26,7 +26,8 @@ suite('rolls in a zone without machines', { timeout: 480_000 }, () => {
 
   const roll = async (image: string) => {
     const web = {
-      ...{ num_instances: 4, public_endpoints: [{ name: 'web', port: PORT, scheme: 'http' }] },
+      num_instances: 4,
+      public_endpoints: [{ name: 'web', port: PORT, scheme: 'http' }],
       containers: [{ name: 'web', image, port: PORT }],
     };
     const spec = parse(servicesSchema, { web }, 'the test')['web']!;

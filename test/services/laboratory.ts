@@ -77,9 +77,14 @@ export class Laboratory<Z extends TestZone> {
   /** What plans about services need to know. */
   get ground(): ServicesGround {
     return {
-      ...{ zone: ZONE, environment: 'example.com', domain: `${ZONE}.example.com` },
-      ...{ zoneCreatedAt: '2026-01-01T00:00:00Z', workers: this.zone.workers, publicPorts: [80, 443] },
-      ...{ hasServicesAuthority: true, recorded: this.recorded },
+      zone: ZONE,
+      environment: 'example.com',
+      domain: `${ZONE}.example.com`,
+      zoneCreatedAt: '2026-01-01T00:00:00Z',
+      workers: this.zone.workers,
+      publicPorts: [80, 443],
+      hasServicesAuthority: true,
+      recorded: this.recorded,
     };
   }
 
@@ -107,7 +112,8 @@ export class Laboratory<Z extends TestZone> {
       onFailure: 'roll-back',
     };
     return this.client.workflow.start(type, {
-      ...{ taskQueue: QUEUES.workflows, workflowId },
+      taskQueue: QUEUES.workflows,
+      workflowId,
       args: [{ ...common, ...input }],
     });
   }
@@ -150,7 +156,9 @@ export class Laboratory<Z extends TestZone> {
     const { recorded, sent } = this;
     const nobody = () => Promise.reject(new Error('Plans of services need none of these'));
     const sources = {
-      ...{ manifest: nobody, backup: nobody, recordSets: nobody },
+      manifest: nobody,
+      backup: nobody,
+      recordSets: nobody,
       ground: async () => this.ground,
       services: async (digest: string) => sent[digest] ?? {},
     };

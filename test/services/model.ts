@@ -137,7 +137,8 @@ export class ModelZone implements TestZone {
         await core.createNamespacedPod({ namespace: NAMESPACE, body: podOf(set, number) });
       if (set.metadata?.deletionTimestamp && mine.length === 0)
         await apps.patchNamespacedStatefulSet({
-          ...{ name: set.metadata.name ?? '', namespace: NAMESPACE },
+          name: set.metadata.name ?? '',
+          namespace: NAMESPACE,
           body: { metadata: { finalizers: null } },
         });
       else await observe(apps, set);

@@ -123,7 +123,12 @@ export async function askAws(machine: Machine, calls: readonly object[]): Promis
   const endpoint = `AWS_ENDPOINT_URL=http://${AWS_SERVICE_ADDRESS}`;
   const printed = await run('nsenter', [
     `--net=${namespace}`,
-    ...['env', ...bare, endpoint, process.execPath, probe, JSON.stringify(calls)],
+    'env',
+    ...bare,
+    endpoint,
+    process.execPath,
+    probe,
+    JSON.stringify(calls),
   ]);
   return JSON.parse(printed) as Record<string, string>;
 }

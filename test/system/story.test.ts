@@ -159,7 +159,13 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
     const folder = recipe('broken', 'echo the disk is on fire; exit 7');
     broken = (await json<{ operation: string }>('image', 'bake', folder, '--detach')).operation;
     const detached = await json<{ operation: string; state: string }>(
-      ...['zone', 'create', ZONE_FILE, '--yes', '--detach', '--reason', 'for a test'],
+      'zone',
+      'create',
+      ZONE_FILE,
+      '--yes',
+      '--detach',
+      '--reason',
+      'for a test',
     );
     assert.deepEqual([detached.operation, detached.state], [CREATE, 'running']);
     await until('the first machine to be launched', 120, async () =>
@@ -170,7 +176,9 @@ describe('a zone, from the first command to the last', { timeout: 900_000 }, () 
       0,
     );
     const silent = await json<{ from: string; explanation: { actor: string; reason: string; zone: string } }>(
-      ...['op', 'explain', CREATE],
+      'op',
+      'explain',
+      CREATE,
     );
     assert.equal(silent.from, 'memo');
     assert.deepEqual(

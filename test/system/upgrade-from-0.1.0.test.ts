@@ -208,7 +208,12 @@ suite('a zone of 0.1.0 under the current control plane', () => {
 
   test('a restore through that border brings the zone back', async (t) => {
     const { operation } = await newCli.json<{ operation: string }>(
-      ...['etcd', 'restore', ZONE, backup, '--yes', '--detach'],
+      'etcd',
+      'restore',
+      ZONE,
+      backup,
+      '--yes',
+      '--detach',
     );
     assert.equal(
       await until('the restore to ask', 300, () => questionOf(newCli, operation), 5_000),

@@ -32,7 +32,8 @@ async function linesOf(error: Error): Promise<Record<string, unknown>[]> {
 
 test('a failure is a line with its step, attempt and reason, and nothing of its input', async () => {
   const refused = Object.assign(new Error('There are too many'), {
-    ...{ name: 'VpcLimitExceeded', $metadata: { httpStatusCode: 400 } },
+    name: 'VpcLimitExceeded',
+    $metadata: { httpStatusCode: 400 },
   });
   const [line, ...others] = await linesOf(refused);
   assert.deepEqual(others, []);

@@ -24,7 +24,9 @@ export async function runPrometheus(folder: string): Promise<RunningPrometheus> 
   // What stands above the program starts it with the libraries that came with it.
   const program = join(await obtain('prometheus'), '../../prometheus');
   const args = [
-    ...['--log.level=error', '--config.file=prometheus.yml', '--storage.tsdb.path=data'],
+    '--log.level=error',
+    '--config.file=prometheus.yml',
+    '--storage.tsdb.path=data',
     `--web.listen-address=${address}`,
   ];
   const child = spawn(program, args, { cwd: folder, stdio: ['ignore', 'ignore', 'inherit'] });

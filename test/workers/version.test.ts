@@ -82,7 +82,9 @@ suite('releases side by side', () => {
     const bundle = await toyBundle(`test/workflows/toys-release-${name}.ts`);
     const version = versionOf(bundle);
     const worker = await Worker.create({
-      ...{ connection: env.nativeConnection, taskQueue: QUEUE, workflowBundle: bundle },
+      connection: env.nativeConnection,
+      taskQueue: QUEUE,
+      workflowBundle: bundle,
       workerDeploymentOptions: deploymentOptions(version),
     });
     const running = worker.run();

@@ -129,16 +129,17 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
       service.pollWorkflowTaskQueue({ namespace: NAMESPACE, taskQueue }),
     );
     await service.respondWorkflowTaskCompleted({
-      ...{ namespace: NAMESPACE, taskToken },
+      namespace: NAMESPACE,
+      taskToken,
       commands: [
         {
           commandType: protos.temporal.api.enums.v1.CommandType.COMMAND_TYPE_SCHEDULE_ACTIVITY_TASK,
           scheduleActivityTaskCommandAttributes: {
-            ...{ activityId: '1', activityType: { name: 'look' }, taskQueue: { name: zoneQueue(zone) } },
-            ...{
-              scheduleToCloseTimeout: { seconds: 60 as never },
-              heartbeatTimeout: { seconds: heartbeatSeconds as never },
-            },
+            activityId: '1',
+            activityType: { name: 'look' },
+            taskQueue: { name: zoneQueue(zone) },
+            scheduleToCloseTimeout: { seconds: 60 as never },
+            heartbeatTimeout: { seconds: heartbeatSeconds as never },
           },
         },
       ],
@@ -160,7 +161,9 @@ suite('the proxy of the zones', { timeout: 120_000 }, () => {
       return 'seen';
     };
     const worker = await Worker.create({
-      ...{ connection, namespace: NAMESPACE, taskQueue: zoneQueue('zone03') },
+      connection,
+      namespace: NAMESPACE,
+      taskQueue: zoneQueue('zone03'),
       activities: { look },
     });
     await asks('zone03', 'honest');

@@ -76,7 +76,8 @@ export class KeeperStage {
     this.#workers = await Promise.all([
       Worker.create({
         ...common,
-        ...{ taskQueue: QUEUES.workflows, workflowBundle },
+        taskQueue: QUEUES.workflows,
+        workflowBundle,
         workerDeploymentOptions: deploymentOptions(versionOf(workflowBundle)),
         activities: { 'toy.act': this.#act() },
       }),
@@ -125,7 +126,8 @@ export class KeeperStage {
   /** Starts an operation that wants a zone for itself, or a service of it. */
   begin(zone: string, name: string, service?: string, type = 'ToyHolder'): Promise<WorkflowHandle> {
     return this.client.workflow.start(type, {
-      ...{ taskQueue: QUEUES.workflows, workflowId: `${zone}-${name}` },
+      taskQueue: QUEUES.workflows,
+      workflowId: `${zone}-${name}`,
       args: [{ actor: 'alice', environment: 'test', onFailure: 'roll-back', zone, service }],
     });
   }
@@ -166,7 +168,9 @@ export class KeeperStage {
   /** Starts the keeper of a zone before anybody asks; returns its first run. */
   startKeeper(zone: string, maxEvents: number): Promise<WorkflowHandleWithFirstExecutionRunId> {
     return this.client.workflow.start(KEEPER_TYPE, {
-      ...{ taskQueue: QUEUES.workflows, workflowId: keeperId(zone), followRuns: false },
+      taskQueue: QUEUES.workflows,
+      workflowId: keeperId(zone),
+      followRuns: false,
       args: [{ zone, maxEvents }],
     });
   }

@@ -111,8 +111,14 @@ suite('the keeper of a zone', () => {
     const operation = operationIdOf(workflowId, firstRunId);
     const keeper = stage.client.workflow.getHandle(keeperId('forged'));
     await keeper.signal(KEEPER_MESSAGES.ask, {
-      ...{ operation, workflowId, firstRunId, type: 'ToyHolder', zone: 'forged' },
-      ...{ askedAt: '2026-01-01T00:00:00.000Z', wait: true, under: holder.workflowId },
+      operation,
+      workflowId,
+      firstRunId,
+      type: 'ToyHolder',
+      zone: 'forged',
+      askedAt: '2026-01-01T00:00:00.000Z',
+      wait: true,
+      under: holder.workflowId,
     } satisfies AdmissionRequest);
     while ((await keeper.query<Standing, [string]>(KEEPER_MESSAGES.standing, operation)).inLine)
       await sleep(50);
@@ -136,7 +142,8 @@ suite('the keeper of a zone', () => {
       namespace: stage.client.options.namespace,
       workflowExecution: { workflowId },
       workflowTaskFinishEventId: scheduled?.workflowTaskCompletedEventId ?? null,
-      ...{ reason: 'as a person may do it in the UI', requestId: randomUUID() },
+      reason: 'as a person may do it in the UI',
+      requestId: randomUUID(),
     });
   }
 

@@ -73,8 +73,12 @@ test('an approval is of one plan and of one run: given for an earlier run, it me
 test('what was approved before others worked on the zone holds as long as the zone is as it was', async () => {
   const request = (changed: object, again: object) =>
     ({
-      ...{ operation: 'create-zone03.2', type: 'CreateZone', part: ['hash'], lease: { none: 'x' } },
-      ...{ input: { ...input, ...changed }, ...again },
+      operation: 'create-zone03.2',
+      type: 'CreateZone',
+      part: ['hash'],
+      lease: { none: 'x' },
+      input: { ...input, ...changed },
+      ...again,
     }) as never;
   const make = (more: string, changed: object, again: object) =>
     new MockActivityEnvironment().run(release(more).activities['plan.make'], request(changed, again));

@@ -226,7 +226,10 @@ export function ToyBorder(raw: unknown): Promise<void> {
       vpc,
       { ...toy, step: 'node', kind: 'node', plan: node, summary: 'knowing i-toy', after: ['vpc'] },
       {
-        ...{ ...toy, step: 'admission', kind: 'node-admission', summary: 'admitting i-toy' },
+        ...toy,
+        step: 'admission',
+        kind: 'node-admission',
+        summary: 'admitting i-toy',
         plan: { ...node, labels: {} },
         after: ['node'],
       },

@@ -62,8 +62,11 @@ suite('the watch of a zone', () => {
     const workflowBundle = await toyBundle('test/workflows/toys-watch.ts');
     const version = versionOf(workflowBundle);
     const worker = await Worker.create({
-      ...{ connection: env.nativeConnection, taskQueue: QUEUES.aws, workflowBundle },
-      ...{ activities: { 'machines.watch': machines }, workerDeploymentOptions: deploymentOptions(version) },
+      connection: env.nativeConnection,
+      taskQueue: QUEUES.aws,
+      workflowBundle,
+      activities: { 'machines.watch': machines },
+      workerDeploymentOptions: deploymentOptions(version),
     });
     working = worker.runUntil(over.promise);
     await introduce(env.client, version);

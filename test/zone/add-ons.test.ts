@@ -73,7 +73,9 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
       { name: 'data', path: join(folder, 'data.json') },
       ...(await addOnsOf(zone.domain, folder)),
       { name: 'web', path: join(root, 'examples/resources/team-web.yaml') },
-      ...[greeter('closed', 'web'), greeter('friend', 'web'), greeter('open', 'default')],
+      greeter('closed', 'web'),
+      greeter('friend', 'web'),
+      greeter('open', 'default'),
     ];
     [worker] = await Promise.all([carryImages(zone, 'worker-0'), zone.create({ resources })]);
     workers.push(worker.id);

@@ -32,8 +32,15 @@ suite('directors', { timeout: 1_800_000 }, () => {
   const members = async (asked = 'director-0'): Promise<string[]> => {
     const text = await inside(
       border(),
-      ...['etcdctl', `--endpoints=https://${named(asked).privateIp}:2379`, '--cacert=/etc/etcd/pki/ca.crt'],
-      ...[`--cert=${PKI}/etcd-client.crt`, `--key=${PKI}/etcd-client.key`, 'member', 'list', '-w', 'json'],
+      'etcdctl',
+      `--endpoints=https://${named(asked).privateIp}:2379`,
+      '--cacert=/etc/etcd/pki/ca.crt',
+      `--cert=${PKI}/etcd-client.crt`,
+      `--key=${PKI}/etcd-client.key`,
+      'member',
+      'list',
+      '-w',
+      'json',
     );
     const list = JSON.parse(text) as { members: { name?: string; isLearner?: boolean }[] };
     return list.members.map(({ name = '', isLearner }) => (isLearner ? `${name}?` : name)).toSorted();

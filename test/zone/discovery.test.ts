@@ -72,8 +72,11 @@ suite('presence on real machines', { timeout: 240_000 }, () => {
     const pair = '/etc/zonewright/pki/discovery-operator';
     const director = machines.get('director-0')!.privateIp;
     return [
-      ...['etcdctl', `--endpoints=https://${director}:2389`, '--cacert=/etc/zonewright/pki/discovery-ca.crt'],
-      ...[`--cert=${pair}.crt`, `--key=${pair}.key`],
+      'etcdctl',
+      `--endpoints=https://${director}:2389`,
+      '--cacert=/etc/zonewright/pki/discovery-ca.crt',
+      `--cert=${pair}.crt`,
+      `--key=${pair}.key`,
     ];
   };
   /** Keys and values below a prefix. */

@@ -40,8 +40,10 @@ suite('a zone brought back', () => {
       assert.ok(border && director);
       await good('service', 'apply', SERVICES, '--zone', ZONE, '--yes', '--soak', '2s');
       const load = startLoad({
-        ...{ url: `http://${border.publicIp}/`, host: `web.${DOMAIN}` },
-        ...{ rate: 50, keepAlive: true },
+        url: `http://${border.publicIp}/`,
+        host: `web.${DOMAIN}`,
+        rate: 50,
+        keepAlive: true,
       });
       after(() => load.stop());
       const names = async () => (await kubectl(border, 'get', 'configmap', '-o', 'name')).split('\n');

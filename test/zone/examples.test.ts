@@ -154,7 +154,8 @@ suite('examples of services', { timeout: 2_400_000 }, () => {
         return page.status === 200 && page.text;
       });
     const answer = await fetch(`${outside.issuer}/token`, {
-      ...{ method: 'POST', body: new URLSearchParams({ grant_type: 'client_credentials' }) },
+      method: 'POST',
+      body: new URLSearchParams({ grant_type: 'client_credentials' }),
       headers: { authorization: `Basic ${btoa(`${await found('id')}:${await found('secret')}`)}` },
       dispatcher: new Agent({ connect: { ca: outside.authority } }),
     });

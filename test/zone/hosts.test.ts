@@ -25,11 +25,15 @@ import { killOwn } from './web-service.ts';
 
 const ADDRESS = '192.168.10.5';
 const PAGE = {
-  ...{ num_instances: 1, scheduling_group: 'outside', service_credentials: [{ name: 'page' }] },
+  num_instances: 1,
+  scheduling_group: 'outside',
+  service_credentials: [{ name: 'page' }],
   public_endpoints: [{ name: 'page', port: 8080, scheme: 'http' }],
   containers: [
     {
-      ...{ name: 'page', image: 'zonewright.dev/busybox:1', port: 8080 },
+      name: 'page',
+      image: 'zonewright.dev/busybox:1',
+      port: 8080,
       args: [
         'sh',
         '-c',

@@ -52,7 +52,16 @@ suite('logs', { timeout: 600_000 }, () => {
       all.map(({ at }) => at).toSorted(),
     );
     const some = await lines(
-      ...['service', 'logs', ZONE, 'talker', '--instance', '2', '--grep', '^hello', '--tail', '1'],
+      'service',
+      'logs',
+      ZONE,
+      'talker',
+      '--instance',
+      '2',
+      '--grep',
+      '^hello',
+      '--tail',
+      '1',
     );
     assert.deepEqual(
       some.map(({ from, text }) => `${from} ${text}`),

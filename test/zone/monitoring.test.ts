@@ -73,8 +73,12 @@ suite('monitoring', { timeout: 1_200_000 }, () => {
     const wanted = [
       ...[border, director, worker].map((name) => `machine ${name}`),
       ...['api-server', 'discovery', 'etcd'].map((job) => `${job} ${director}`),
-      ...['prometheus 127.0.0.1:9090', 'prometheus 127.0.0.1:9093', 'logs 127.0.0.1:9428'],
-      ...['router 127.0.0.1:8405', 'zone-worker 127.0.0.1:9464', 'border-agent 127.0.0.1:9466'],
+      'prometheus 127.0.0.1:9090',
+      'prometheus 127.0.0.1:9093',
+      'logs 127.0.0.1:9428',
+      'router 127.0.0.1:8405',
+      'zone-worker 127.0.0.1:9464',
+      'border-agent 127.0.0.1:9466',
     ].toSorted();
     const seen = async () => {
       const found = (await targets()).filter(({ health }) => health === 'up');

@@ -98,7 +98,10 @@ suite('workers', { timeout: 1_800_000 }, () => {
 
   test('a third worker joins: its pods answer from the border, and it takes work that asks for it', async (t) => {
     const plan = await json<{ hash: string; machine: { name: string; podCidr: string } }>(
-      ...['node', 'join', ZONE, '--plan'],
+      'node',
+      'join',
+      ZONE,
+      '--plan',
     );
     assert.equal(plan.machine.name, WORKER);
     await good('node', 'join', ZONE, '--yes', '--detach');

@@ -24,7 +24,9 @@ suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_00
   const chart = join(root, 'examples/resources/greeter');
   before(() =>
     zone.create({
-      ...{ 'network.cidr': '10.20.0.0/20', 'border.count': 2, 'border.loadBalancer': true },
+      'network.cidr': '10.20.0.0/20',
+      'border.count': 2,
+      'border.loadBalancer': true,
       api: { by: 'load-balancer', from: ['198.18.0.0/15'] },
       workers: [{ instanceType: 't3.medium', count: 1, labels: { 'example.com/pool': 'old' } }, database],
       tags: { team: 'platform', project: 'one', 'cost center': '7' },
@@ -74,12 +76,11 @@ suite('a zone with load balancers, disks, tags and a chart', { timeout: 3_600_00
 
   test('labels, tags, ports and who reaches the API are changed where they stand', async () => {
     const { stderr, stdout } = await zone.update({
-      ...{
-        'workers.0.labels': { 'example.com/pool': 'new' },
-        labels: { 'example.com/site': 'a' },
-        tags: { team: 'web' },
-      },
-      ...{ 'border.publicPorts': [80, 6379], 'api.from': ['192.0.2.0/24'] },
+      'workers.0.labels': { 'example.com/pool': 'new' },
+      labels: { 'example.com/site': 'a' },
+      tags: { team: 'web' },
+      'border.publicPorts': [80, 6379],
+      'api.from': ['192.0.2.0/24'],
     });
     assert.match(stderr, /ports of its load balancer:\n {2}\+ tcp 6379\n {2}− tcp 443/);
     assert.match(stdout, /joined: none; gone: none/);

@@ -55,21 +55,35 @@ export class Outside {
       return join(folder, name);
     };
     const pebble = {
-      ...{ listenAddress: `${host}:${PORTS.acme}`, managementListenAddress: `${host}:${PORTS.management}` },
-      ...{ certificate: `${path}.crt`, privateKey: `${path}.key`, httpPort: 80, tlsPort: 443 },
+      listenAddress: `${host}:${PORTS.acme}`,
+      managementListenAddress: `${host}:${PORTS.management}`,
+      certificate: `${path}.crt`,
+      privateKey: `${path}.key`,
+      httpPort: 80,
+      tlsPort: 443,
     };
     const provider = { ...options, host, port: PORTS.provider, tls: { key, cert } };
     const names = `${RESOLVER_SERVICE_ADDRESS}:53`;
     const servers = [
       new NamespaceServer({
-        ...{ name: 'pebble', command: 'env', namespace, ready: /Listening on/ },
+        name: 'pebble',
+        command: 'env',
+        namespace,
+        ready: /Listening on/,
         args: [
-          ...['PEBBLE_VA_NOSLEEP=1', await obtain('pebble')],
-          ...['-config', file('pebble.json', { pebble }), '-dnsserver', names],
+          'PEBBLE_VA_NOSLEEP=1',
+          await obtain('pebble'),
+          '-config',
+          file('pebble.json', { pebble }),
+          '-dnsserver',
+          names,
         ],
       }),
       new NamespaceServer({
-        ...{ name: 'provider', command: process.execPath, namespace, ready: /^serves /m },
+        name: 'provider',
+        command: process.execPath,
+        namespace,
+        ready: /^serves /m,
         args: [join(import.meta.dirname, 'openid-provider.ts'), file('provider.json', provider)],
       }),
     ];

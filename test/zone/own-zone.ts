@@ -53,11 +53,11 @@ export class OwnZone {
     this.name = zoneName(index);
     this.domain = `${this.name}.dev.zonewright.test`;
     this.file({
-      ...{ zone: index, 'image.recipe': join(root, 'examples/images/zone'), 'workers.0.count': 1 },
-      ...{
-        'kubernetes.podCidr': `10.${60 + index}.0.0/16`,
-        'kubernetes.serviceCidr': `10.${92 + index}.0.0/16`,
-      },
+      zone: index,
+      'image.recipe': join(root, 'examples/images/zone'),
+      'workers.0.count': 1,
+      'kubernetes.podCidr': `10.${60 + index}.0.0/16`,
+      'kubernetes.serviceCidr': `10.${92 + index}.0.0/16`,
     });
   }
 

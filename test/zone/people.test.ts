@@ -117,8 +117,13 @@ suite('people', { timeout: 600_000 }, () => {
         notBefore: new Date(Date.now() - agoMs),
         serial: newSerial(),
         profile: {
-          ...{ id: 'mallory', commonName: 'sandbox-admin', organization: 'zonewright:cluster-admin' },
-          ...{ dnsNames: [], ipAddresses: [], usages: ['client'], lifetimeDays: 1 / 24 },
+          id: 'mallory',
+          commonName: 'sandbox-admin',
+          organization: 'zonewright:cluster-admin',
+          dnsNames: [],
+          ipAddresses: [],
+          usages: ['client'],
+          lifetimeDays: 1 / 24,
         },
       });
     assert.equal(await asWhom(sign(kubernetes, 60_000), privateKey), 200, 'what is right opens');

@@ -39,16 +39,15 @@ const frail = (version: string) =>
   fileOf(`frail-${version}`, () =>
     JSON.stringify({
       frail: {
-        ...{ num_instances: 1, health: { path: `/${version}`, interval_seconds: 1 } },
+        num_instances: 1,
+        health: { path: `/${version}`, interval_seconds: 1 },
         public_endpoints: [{ name: 'frail', port: 8080, scheme: 'http' }],
         containers: [
           {
-            ...{
-              name: 'frail',
-              image: 'zonewright.dev/busybox:1',
-              port: 8080,
-              volumes: { '/srv/frail': '/www' },
-            },
+            name: 'frail',
+            image: 'zonewright.dev/busybox:1',
+            port: 8080,
+            volumes: { '/srv/frail': '/www' },
             args: ['sh', '-c', 'trap exit TERM; httpd -f -p 8080 -h /www & wait'],
           },
         ],
@@ -184,7 +183,10 @@ suite('rolls under load', { timeout: 1_200_000 }, () => {
     await change('rollback');
     assert.deepEqual(await numbers(), [first + 3, first + 7], 'two more join them');
     const { revisions } = await json<{ revisions: { revision: number; spec: { num_instances: number } }[] }>(
-      ...['service', 'history', ZONE, 'web'],
+      'service',
+      'history',
+      ZONE,
+      'web',
     );
     const counts = revisions.map(({ spec }) => spec.num_instances);
     assert.deepEqual(counts.slice(-3), [5, 3, 5], 'a restart is no revision');

@@ -82,7 +82,9 @@ suite('a zone takes the place of another', { timeout: 2_400_000 }, () => {
 
   test('one with a volume that nobody has declared recreatable is not replaced', async () => {
     const volume = {
-      ...{ apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name: 'ledger' } },
+      apiVersion: 'v1',
+      kind: 'PersistentVolume',
+      metadata: { name: 'ledger' },
       spec: {
         capacity: { storage: '1Gi' },
         accessModes: ['ReadWriteOnce'],

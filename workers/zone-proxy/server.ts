@@ -52,8 +52,11 @@ export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProx
       names.map((name) => [
         name,
         {
-          ...{ ...about, path: SERVICE + name, requestDeserialize: asItIs },
-          ...{ responseSerialize: asItIs, responseDeserialize: asItIs },
+          ...about,
+          path: SERVICE + name,
+          requestDeserialize: asItIs,
+          responseSerialize: asItIs,
+          responseDeserialize: asItIs,
         },
       ]),
     ),

@@ -39,7 +39,8 @@ export const cleanUp = (raw: unknown): Promise<CleanUpResult> =>
       removed += found.removed;
     }
     const shown = cutOff.map(({ operation: id, outcome, zone }) => ({
-      ...{ operation: id, outcome },
+      operation: id,
+      outcome,
       ...(zone === undefined ? {} : { zone }),
     }));
     return { cutOff: shown, left: left.slice(0, SHOWN), removed };

@@ -136,7 +136,8 @@ function openLedger(
       needs.has(step) ? [[step, needs.get(step) ?? []] as const] : [],
     );
     const note = {
-      ...{ ...change(), made },
+      ...change(),
+      made,
       ...(known.length === 0 ? {} : { needs: Object.fromEntries(known) }),
       ...(state ? { state } : {}),
     };

@@ -28,7 +28,11 @@ export async function drainNode(
 ): Promise<Emptied> {
   const { node = '', instanceId, uid, machine, zone } = plan;
   let order: Order = {
-    ...{ node, instanceId, uid, operation: operation.id, skipBudgets: false },
+    node,
+    instanceId,
+    uid,
+    operation: operation.id,
+    skipBudgets: false,
     cordonedAt: new Date().toISOString(),
   };
   let until = Date.now() + deadlineMs;
@@ -82,7 +86,9 @@ async function drainUntil(
     const left = until - Date.now();
     if (left <= 0) return 'late';
     const waiting = {
-      ...{ what: whatFor(machine, known.blocked), giveUpMs: left, zone },
+      what: whatFor(machine, known.blocked),
+      giveUpMs: left,
+      zone,
       then: 'a person decides: wait, skip the budgets, terminate the machine, or abort',
       summary: `draining ${machine}`,
     };

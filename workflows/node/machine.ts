@@ -32,7 +32,8 @@ export async function takeFromDead(operation: Operation, plan: RemovePlan): Prom
   const state = await stateOf(operation, plan);
   if (state === 'terminated' || state === 'shutting-down') return false;
   const patience = {
-    ...{ giveUpMs: 15 * MINUTE, progressMs: 2 * MINUTE },
+    giveUpMs: 15 * MINUTE,
+    progressMs: 2 * MINUTE,
     then: 'a person decides: wait, terminate it all the same, or abort',
   };
   const stands = await orTerminate(operation, machine, () =>

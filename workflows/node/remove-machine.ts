@@ -90,7 +90,11 @@ export async function removeMachine(
   });
   const { zone, machine, instanceId } = plan;
   return {
-    ...{ zone, machine, instanceId, removed: parts.length, evicted: seen?.evict.length ?? 0 },
+    zone,
+    machine,
+    instanceId,
+    removed: parts.length,
+    evicted: seen?.evict.length ?? 0,
     ...(short === undefined ? {} : { notBack: short }),
   };
 }
@@ -189,7 +193,8 @@ const backAgain = (operation: Operation, { zone }: Place, strength: Strength, gi
     {
       what: `${Object.keys(strength).join(', ')} to be back at full strength`,
       then: 'a person decides: wait, terminate the machine all the same, or abort',
-      ...{ giveUpMs, zone },
+      giveUpMs,
+      zone,
     },
   );
 

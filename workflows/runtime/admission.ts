@@ -130,7 +130,10 @@ function requestOf(operation: Operation): AdmissionRequest | undefined {
     throw ApplicationFailure.nonRetryable(`Cannot admit "${type}": its input names no zone`, 'InvalidInput');
   return {
     operation: operation.id,
-    ...{ workflowId, firstRunId, type, zone },
+    workflowId,
+    firstRunId,
+    type,
+    zone,
     askedAt: new Date().toISOString(),
     startedAt: workflowInfo().startTime.toISOString(),
     wait: whenHeld === 'wait',

@@ -175,7 +175,10 @@ export class Operation extends Course {
     const { progressMs = giveUpMs > 5 * MINUTE ? 5 * MINUTE : undefined } = options;
     const until = new Date(Date.now() + giveUpMs).toISOString();
     const note = {
-      ...{ what, until, then: then ?? 'a person decides, or the default is taken', progressMs },
+      what,
+      until,
+      then: then ?? 'a person decides, or the default is taken',
+      progressMs,
       ...(toAdd === undefined ? {} : { toAdd }),
     };
     try {

@@ -314,7 +314,10 @@ export class Account {
     const { workflowId: operation, workflowType: type } = workflowInfo();
     const { actor, actorName, reason, zone } = this.#input;
     return {
-      ...{ operation, type, actor, reason },
+      operation,
+      type,
+      actor,
+      reason,
       ...(actorName === undefined ? {} : { actorName }),
       ...(zone === undefined ? {} : { zone }),
     };

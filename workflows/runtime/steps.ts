@@ -140,7 +140,10 @@ async function applyStep(
   });
   const register = () => {
     const entry: UndoEntry = {
-      ...{ kind, input: inputOf(), layer, zone },
+      kind,
+      input: inputOf(),
+      layer,
+      zone,
       temporary: options.temporary ?? false,
     };
     if (!planned.shared) operation.undos.add(entry);

@@ -33,7 +33,9 @@ export async function adjustService(
   const cut = going.length === 0 ? [] : await retire(operation, plan, retirement);
   await settle(operation, plan, keeper);
   return {
-    ...{ service, version: runs.version, cut },
+    service,
+    version: runs.version,
+    cut,
     instances: instancesText(service, { ...runs, count }),
     stopped: fewer.count === 0 ? '' : instancesText(service, fewer),
   };

@@ -57,7 +57,9 @@ export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
     }
     const { adjustments, unchanged, gone } = outline;
     return {
-      ...{ zone: input.zone, adjusted: adjustments, unchanged },
+      zone: input.zone,
+      adjusted: adjustments,
+      unchanged,
       rolled: course.rolled.map(({ instances }) => instances),
       stopped: course.rolled.flatMap(({ stopped }) => (stopped === '' ? [] : [stopped])),
       removed: input.prune ? gone : [],

@@ -106,7 +106,8 @@ export function servicesKeeper(
 }
 
 const aboutNext = ({ spec, next, definition, placement }: Settled): About => ({
-  ...{ spec, placement },
+  spec,
+  placement,
   version: next.version,
   definition: { ...definition, publicNames: [...definition.publicNames] },
 });
@@ -120,7 +121,9 @@ const withoutMore = ({
   formerSecrets = [],
   generations,
 }: Recorded) => ({
-  ...{ spec, version, definition },
+  spec,
+  version,
+  definition,
   ...(placement === undefined ? {} : { placement }),
   ...(formerCredentials.length === 0 ? {} : { formerCredentials }),
   ...(formerSecrets.length === 0 ? {} : { formerSecrets }),

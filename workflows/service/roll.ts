@@ -48,7 +48,9 @@ export async function rollService(
   });
   await settle(operation, plan, keeper);
   return {
-    ...{ service, version: next.version, cut },
+    service,
+    version: next.version,
+    cut,
     instances: instancesText(service, next),
     stopped: old.map((one) => instancesText(service, one)).join(', '),
   };

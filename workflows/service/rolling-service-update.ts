@@ -49,7 +49,8 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
 /** What runs, without how it is at this moment. */
 export const plainly = ({ generations, definition, known = [] }: FoundService): Running => ({
   generations: generationsOf(generations),
-  ...{ definition, known },
+  definition,
+  known,
 });
 
 /** Plans are made from the record; where it is wrong, a plan from it is refused, and the next one is right. */

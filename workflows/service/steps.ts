@@ -22,7 +22,9 @@ export const placementSteps = ({
     ? []
     : [
         {
-          ...{ step: `services/${service}/placement`, kind: 'service-placement', name: `${zone}-${service}` },
+          step: `services/${service}/placement`,
+          kind: 'service-placement',
+          name: `${zone}-${service}`,
           summary: `letting ${service} run on ${nodesText(placement)}`.slice(0, 200),
           plan: { service, placement, ...(placedAt ? { before: placedAt } : {}) },
           undoneLast: true,
@@ -51,10 +53,17 @@ export function generationSteps(plan: RollPlan, kept: number): PlannedStep[] {
     },
     ...placementSteps(plan),
     {
-      ...{ step: generationStep(service, generation), kind: 'service-generation', name },
+      step: generationStep(service, generation),
+      kind: 'service-generation',
+      name,
       summary: `preparing ${instancesText(service, next)}`,
       plan: {
-        ...{ service, generation, version, first, count, drainSeconds },
+        service,
+        generation,
+        version,
+        first,
+        count,
+        drainSeconds,
         object: structuredCloneOf(object),
         keep: kept,
       },

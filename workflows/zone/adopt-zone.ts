@@ -39,7 +39,10 @@ export const adoptZone = (raw: unknown): Promise<AdoptZoneResult> =>
       `beginning the watch and the schedules of ${zone} again`,
     );
     return {
-      ...{ zone, epoch: operation.fence?.epoch ?? 0, ...revived },
-      ...{ removed: strays.length - left.length, left: left.map(({ id }) => id) },
+      zone,
+      epoch: operation.fence?.epoch ?? 0,
+      ...revived,
+      removed: strays.length - left.length,
+      left: left.map(({ id }) => id),
     };
   });

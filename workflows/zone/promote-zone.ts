@@ -35,7 +35,9 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
     const { zone, from, to, share, checks = [], environment } = plan;
     await approve(operation, plan.hash, leadingText(plan).replace('leading', 'lead'));
     const noteOf = (where: Pick<EnvironmentRecord, 'promoted' | 'shares' | 'promotion'>) => ({
-      ...{ bucket: input.bucket, operation: operation.id, updatedAt: new Date().toISOString() },
+      bucket: input.bucket,
+      operation: operation.id,
+      updatedAt: new Date().toISOString(),
       ...where,
     });
     const before = ledTo(environment, plan.before);

@@ -70,7 +70,9 @@ async function begin(operation: Operation, input: Input): Promise<Course> {
   if (!input.loseVolumes) mustBeRecreatable(zone, await clusterMadeBy(zone));
   await approve(operation, plan.hash, `replace ${zone} by ${plan.domain}`);
   const create: Part = {
-    ...{ type: 'CreateZone', id: `create-${to}`, what: `create ${to}` },
+    type: 'CreateZone',
+    id: `create-${to}`,
+    what: `create ${to}`,
     input: { zone: to, spec, facts, approvedPlan: creation },
   };
   await doPart(operation, create);
@@ -87,13 +89,17 @@ async function begin(operation: Operation, input: Input): Promise<Course> {
 }
 
 const destroy = ({ bucket }: Input, zone: string): Part => ({
-  ...{ type: 'DestroyZone', id: `destroy-${zone}`, what: `destroy ${zone}` },
+  type: 'DestroyZone',
+  id: `destroy-${zone}`,
+  what: `destroy ${zone}`,
   input: { zone, bucket },
 });
 
 /** Names that somebody has led to a third zone meanwhile stay there. */
 const promote = ({ bucket, names }: Input, zone: string, onlyFrom: string): Part => ({
-  ...{ type: 'PromoteZone', id: `promote-${zone}`, what: `promote ${zone}` },
+  type: 'PromoteZone',
+  id: `promote-${zone}`,
+  what: `promote ${zone}`,
   input: { zone, bucket, names, onlyFrom },
 });
 
@@ -113,7 +119,9 @@ async function bringServices(
     const services = await operation.act('services.copy', copy, `reading the services of ${zone}`);
     if (services === applied) return applied;
     await doPart(operation, {
-      ...{ type: 'ApplyServices', id: `services-${to}`, what: `start the services of ${zone} in ${to}` },
+      type: 'ApplyServices',
+      id: `services-${to}`,
+      what: `start the services of ${zone} in ${to}`,
       input: { zone: to, bucket, services },
     });
     applied = services;

@@ -40,7 +40,12 @@ export const watchedOf = (
   because: string | undefined,
   unhealthy?: string,
 ): Watched => ({
-  ...{ approvedBy, afterMs, most, off, done, failed },
+  approvedBy,
+  afterMs,
+  most,
+  off,
+  done,
+  failed,
   ...(because === undefined ? {} : { because }),
   ...(unhealthy === undefined ? {} : { unhealthy }),
 });

@@ -18,8 +18,10 @@ export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
     await approve(operation, found.hash, `remove ${found.count} things that bear the tags of ${zone}`);
     operation.keep(`what was left of ${zone} is being removed`);
     await operation.waitFor('zone.wiped', lost, {
-      ...{ what: `everything that bears the tags of ${zone} to be gone`, summary: `removing ${zone}` },
-      ...{ giveUpMs: HOUR, progressMs: 15 * MINUTE },
+      what: `everything that bears the tags of ${zone} to be gone`,
+      summary: `removing ${zone}`,
+      giveUpMs: HOUR,
+      progressMs: 15 * MINUTE,
     });
     const left = await sweep({ zone, environment }, { kept: new Set(), undos: [] }, operation);
     if (left.length > 0) throw failLeftover(operation, [], left);

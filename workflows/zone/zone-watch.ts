@@ -143,10 +143,17 @@ const parentClosePolicy = ParentClosePolicy.ABANDON;
 function replacement({ zone, environment, bucket, approvedBy }: WatchState, off: MachineOff, doubt?: string) {
   const { machine, instanceId, since, state } = off;
   const input: StartInput<'NodeReplace'> = {
-    ...{ zone, environment, bucket, machine, instanceId, actor: watcher(zone) },
+    zone,
+    environment,
+    bucket,
+    machine,
+    instanceId,
+    actor: watcher(zone),
     reason: `${stateText(off)} since ${since}; ${doubt ?? `${approvedBy} lets the watch replace it`}`,
     // What ran there is gone already.
-    ...{ force: true, onlyOff: true, questionDeadlineMs: HOUR },
+    force: true,
+    onlyOff: true,
+    questionDeadlineMs: HOUR,
     ...(state === SILENT ? { orSilent: true } : {}),
     ...(doubt === undefined ? {} : { doubt }),
   };

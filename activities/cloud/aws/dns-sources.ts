@@ -6,6 +6,7 @@ import { recordSetsOf } from './record-sets.ts';
 
 /** Where a worker finds out which names lead to a zone. */
 export const nameSources = (route53: Route53Client, dns: Dns, signal: AbortSignal): NameSources => ({
-  ...{ dns, signal },
+  dns,
+  signal,
   recordSets: async (hostedZoneId) => (await orAbsent(recordSetsOf(route53, hostedZoneId, signal))) ?? [],
 });

@@ -122,8 +122,15 @@ export class BalancedPorts {
     Tags: ReturnType<typeof tagList>,
   ): Promise<string> {
     const command = new CreateTargetGroupCommand({
-      ...{ Name: `${name}-${Port}`, VpcId: vpcId, TargetType: 'ip', Protocol: 'TCP', Port, Tags },
-      ...{ ...CHECKS, HealthCheckProtocol: healthPath ? 'HTTPS' : 'TCP', HealthCheckPath: healthPath },
+      Name: `${name}-${Port}`,
+      VpcId: vpcId,
+      TargetType: 'ip',
+      Protocol: 'TCP',
+      Port,
+      Tags,
+      ...CHECKS,
+      HealthCheckProtocol: healthPath ? 'HTTPS' : 'TCP',
+      HealthCheckPath: healthPath,
     });
     const { TargetGroups = [] } = await this.#client.send(command, this.#call);
     return given(TargetGroups[0]?.TargetGroupArn, 'TargetGroupArn');

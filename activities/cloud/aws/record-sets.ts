@@ -105,7 +105,8 @@ export const recordSetOf = ({ weighted, aliasIn, ...record }: Planned): Resource
   ...(weighted === undefined
     ? {}
     : {
-        ...{ SetIdentifier: weighted.identifier, Weight: weighted.weight },
+        SetIdentifier: weighted.identifier,
+        Weight: weighted.weight,
         ...(weighted.healthCheckId === undefined ? {} : { HealthCheckId: weighted.healthCheckId }),
       }),
   ...(aliasIn === undefined

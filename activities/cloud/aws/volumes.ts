@@ -39,7 +39,9 @@ export async function attachVolume(
   const volume = given((await ec2.send(look, { abortSignal: signal })).Volumes?.[0], 'Volumes');
   if (volume.Attachments?.some(({ InstanceId }) => InstanceId === instanceId)) return;
   const command = new AttachVolumeCommand({
-    ...{ VolumeId: volumeId, InstanceId: instanceId, Device: DATA_DEVICE },
+    VolumeId: volumeId,
+    InstanceId: instanceId,
+    Device: DATA_DEVICE,
   });
   await ec2.send(command, { abortSignal: signal });
 }
@@ -80,6 +82,9 @@ const ebs = (encrypted: boolean, volume: Volume) => ({
 
 /** What launches and single volumes are asked for in the same words. */
 export const qualitiesOf = (encrypted: boolean, { type, iops, throughput, kmsKey }: Volume) => ({
-  ...{ Encrypted: encrypted, VolumeType: type },
-  ...{ Iops: iops, Throughput: throughput, KmsKeyId: kmsKey },
+  Encrypted: encrypted,
+  VolumeType: type,
+  Iops: iops,
+  Throughput: throughput,
+  KmsKeyId: kmsKey,
 });

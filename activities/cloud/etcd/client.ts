@@ -184,7 +184,9 @@ function accepts(endpoint: string): Promise<boolean> {
 
 /** Calls that change nothing. */
 const LOOKS = new Set([
-  ...['KV.range', 'Cluster.memberList', 'Watch.watch'],
+  'KV.range',
+  'Cluster.memberList',
+  'Watch.watch',
   ...['status', 'hash', 'hashKV', 'snapshot'].map((method) => `Maintenance.${method}`),
 ]);
 

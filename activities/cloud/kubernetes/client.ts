@@ -63,7 +63,9 @@ export async function watchList(
   const url = new URL(path, access.server);
   url.searchParams.set('watch', '1');
   const answer = await fetch(url, {
-    ...{ signal, dispatcher: connectionsTo(access), headers: { accept: NAMES_ONLY } },
+    signal,
+    dispatcher: connectionsTo(access),
+    headers: { accept: NAMES_ONLY },
   });
   if (!answer.ok || answer.body === null) throw new Error(`Cannot watch ${path}: ${answer.status}`);
   onChange();

@@ -19,7 +19,8 @@ const isNodeOf = ({ metadata }: V1Node, instanceId: string): boolean =>
 /** Changes labels of a node, whatever else is written there meanwhile. */
 const label = ({ core }: Cluster, { metadata }: V1Node, labels: Readonly<Record<string, string | null>>) =>
   core.patchNode({
-    ...{ name: metadata?.name ?? '', fieldManager: 'zonewright' },
+    name: metadata?.name ?? '',
+    fieldManager: 'zonewright',
     body: { metadata: { labels } },
   });
 

@@ -30,7 +30,9 @@ export async function openWorkerPort(
       body: {
         metadata: { ...named(service), labels: { ...MANAGED, [SERVICE_LABEL]: service } },
         spec: {
-          ...{ type: 'LoadBalancer', loadBalancerClass: CLASS, allocateLoadBalancerNodePorts: false },
+          type: 'LoadBalancer',
+          loadBalancerClass: CLASS,
+          allocateLoadBalancerNodePorts: false,
           selector: { [SERVICE_LABEL]: service },
           ports: [{ name: SERVE_PORT, port, targetPort: SERVE_PORT }],
         },
@@ -50,7 +52,9 @@ export async function tellWorkers({ core }: Cluster): Promise<void> {
     // That of another service may have gone meanwhile.
     await orNoObject(
       core.patchNamespacedServiceStatus({
-        ...{ name: metadata?.name ?? '', namespace: NAMESPACE, fieldManager: 'zonewright' },
+        name: metadata?.name ?? '',
+        namespace: NAMESPACE,
+        fieldManager: 'zonewright',
         body: { status: { loadBalancer: { ingress } } },
       }),
     );

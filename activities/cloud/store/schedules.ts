@@ -34,7 +34,8 @@ export async function readSchedules(
 ): Promise<KeptSchedule[]> {
   const keys = await allPages<string>(async (ContinuationToken) => {
     const command = new ListObjectsV2Command({
-      ...{ Bucket: bucket, Prefix: SCHEDULES_FOLDER },
+      Bucket: bucket,
+      Prefix: SCHEDULES_FOLDER,
       ...(ContinuationToken ? { ContinuationToken } : {}),
     });
     const page = await s3.send(command, { abortSignal: signal });

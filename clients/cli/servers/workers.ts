@@ -29,7 +29,9 @@ async function versions(output: Output): Promise<ExitCode> {
   return withTemporal(async ({ client }) => {
     const { versions: found } = await workerVersions(client);
     const rows = found.map(({ version, state, createdAt }) => [
-      ...[version, state, createdAt.slice(0, 16).replace('T', ' ')],
+      version,
+      state,
+      createdAt.slice(0, 16).replace('T', ' '),
       MEANING[state],
     ]);
     const none = 'No worker has come yet that runs operations';

@@ -93,7 +93,8 @@ async function trustedBy(cloudFormation: CloudFormationClient): Promise<string[]
 /** `Add`, `AWS::IAM::Role`, `AwsRole` are `add`, `IAM role`, `zonewright-worker-aws`. */
 const documentOf = ({ accountId, template, present }: Setup, { changes }: ChangeSet) => ({
   format: 'setup/1' as const,
-  ...{ accountId, present },
+  accountId,
+  present,
   changes: changes.map(({ ResourceChange: change = {} }: Change) => {
     const {
       LogicalResourceId: part = '',

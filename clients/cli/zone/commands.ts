@@ -164,7 +164,8 @@ async function print(output: Output): Promise<void> {
   const context = loadContext();
   const document = await withAws(context, (aws) => delegations(context, aws));
   const rows = document.zones.map(({ domain, parent, actual, record }) => [
-    ...[domain, parent?.name ?? 'unknown'],
+    domain,
+    parent?.name ?? 'unknown',
     actual.join() === record.values.join() ? 'there' : actual.length === 0 ? 'to add' : 'to change',
   ]);
   const missing = document.zones.filter(({ actual, record }) => actual.join() !== record.values.join());

@@ -98,8 +98,10 @@ function podSpec(service: string, selected: Labels, shape: ServiceShape, given: 
       image: one.image,
       imagePullPolicy: 'IfNotPresent',
       securityContext: {
-        ...{ runAsUser: numberOf(one), runAsGroup: numberOf(one) },
-        ...{ allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+        runAsUser: numberOf(one),
+        runAsGroup: numberOf(one),
+        allowPrivilegeEscalation: false,
+        capabilities: { drop: ['ALL'] },
       },
       // So that why it ended is known to whoever may read pods, without a way to its node.
       terminationMessagePolicy: 'FallbackToLogsOnError',
@@ -242,8 +244,11 @@ const giving = (writers: readonly { readonly name: string; readonly user: number
   image: 'zonewright.dev/busybox:1',
   imagePullPolicy: 'IfNotPresent',
   securityContext: {
-    ...{ runAsNonRoot: false, runAsUser: 0, runAsGroup: 0 },
-    ...{ allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'], add: ['CHOWN'] } },
+    runAsNonRoot: false,
+    runAsUser: 0,
+    runAsGroup: 0,
+    allowPrivilegeEscalation: false,
+    capabilities: { drop: ['ALL'], add: ['CHOWN'] },
   },
   terminationMessagePolicy: 'FallbackToLogsOnError',
   args: [

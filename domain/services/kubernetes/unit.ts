@@ -33,7 +33,11 @@ export function placeOf(port: number): Container {
   const listens = `:${port.toString(16).toUpperCase().padStart(4, '0')} 0*:0000 0A`;
   const last = `while grep -qs '${listens}' /proc/net/tcp /proc/net/tcp6; do sleep 0.2; done; exit 0`;
   return {
-    ...{ name: 'unit', image: 'zonewright.dev/pause:1', port, user: UNIT_USER, volumes: {} },
+    name: 'unit',
+    image: 'zonewright.dev/pause:1',
+    port,
+    user: UNIT_USER,
+    volumes: {},
     args: ['/bin/sh', '-c', `trap "${last}" TERM; sleep infinity & wait`],
   };
 }

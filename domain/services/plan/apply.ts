@@ -101,7 +101,12 @@ export function planApply(request: ApplyRequest): ApplyPlan {
     .map(([service, { generations }]) => ({ service, generations }))
     .toSorted((a, b) => (a.service < b.service ? -1 : 1));
   const plan = {
-    ...{ zone: ground.zone, rolls, adjustments, unchanged, gone, prune },
+    zone: ground.zone,
+    rolls,
+    adjustments,
+    unchanged,
+    gone,
+    prune,
     placements: placementsOf(ground, unchanged),
     notes: notesOf(ground, Object.fromEntries(named), [...rolls, ...adjustments]),
     changes: Object.fromEntries(

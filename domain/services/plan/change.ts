@@ -56,12 +56,15 @@ export const changeRequest = (
   running: Running | undefined,
 ): ChangeRequest => ({
   ...wish,
-  ...{ zone: ground.zone, domain: ground.publicDomain ?? ground.domain, images: ground.images },
+  zone: ground.zone,
+  domain: ground.publicDomain ?? ground.domain,
+  images: ground.images,
   hostVolumes: ground.hostVolumes,
   hasServicesAuthority: ground.hasServicesAuthority,
   isMonitored: ground.isMonitored,
   running: running?.generations ?? [],
-  ...{ definedAs: running?.definition, known: running?.known },
+  definedAs: running?.definition,
+  known: running?.known,
   specified: ground.recorded[wish.service]?.spec,
   workers: ground.workers,
   placedAt: ground.recorded[wish.service]?.placement,
@@ -145,7 +148,13 @@ function adjustment(request: ChangeRequest, runs: Generation): Adjustment | unde
     (isLegacyVersion(runs, spec) && isLegacyDefinition(definedAs, definition));
   if (count === runs.count && isDefined && isSame(spec, specified)) return undefined;
   const plan = {
-    ...{ zone, service, spec, runs, count, definition, options },
+    zone,
+    service,
+    spec,
+    runs,
+    count,
+    definition,
+    options,
     batches:
       count > runs.count ? batchesOf(service, count - runs.count, batch && countOfSome(batch, count)) : [],
     health: shapeOf(spec).health,
@@ -159,13 +168,15 @@ function adjustment(request: ChangeRequest, runs: Generation): Adjustment | unde
 
 /** Instances that an adjustment starts; with a count of 0 where it starts none. */
 export const added = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Generation => ({
-  ...{ ...runs, first: runs.first + runs.count },
+  ...runs,
+  first: runs.first + runs.count,
   count: Math.max(0, count - runs.count),
 });
 
 /** Instances that an adjustment ends. */
 export const ended = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Generation => ({
-  ...{ ...runs, first: runs.first + count },
+  ...runs,
+  first: runs.first + count,
   count: Math.max(0, runs.count - count),
 });
 

@@ -40,7 +40,9 @@ export function groundOf(manifest: ZoneManifest, record: ServicesRecord | undefi
   const { zone, environment, domain, createdAt, made, spec } = manifest;
   const { services: recorded, updatedAt: recordedAt } = currentRecord(manifest, record);
   return {
-    ...{ zone, environment, domain },
+    zone,
+    environment,
+    domain,
     publicDomain: spec.https && (spec.https.domain ?? domain),
     hasSignIn: spec.signIn !== undefined,
     zoneCreatedAt: createdAt,
@@ -50,7 +52,8 @@ export function groundOf(manifest: ZoneManifest, record: ServicesRecord | undefi
     ...(spec.hostVolumes && { hostVolumes: spec.hostVolumes }),
     hasServicesAuthority: made.some(({ step }) => step === authorityStep(SERVICES_AUTHORITY)),
     isMonitored: spec.monitoring === true && spec.border.count === 1,
-    ...{ recorded, recordedAt },
+    recorded,
+    recordedAt,
   };
 }
 

@@ -76,6 +76,8 @@ export function coreServices(spec: ZoneSpec, facts: ZoneFacts): CoreService[] {
 }
 
 const unitOf = (role: MachineRole, [name, agent]: readonly [string, Agent]) => ({
-  ...{ role, unit: unitName(name, agent), description: agent.unit.description },
+  role,
+  unit: unitName(name, agent),
+  description: agent.unit.description,
   credentials: Object.keys(agent.certificates ?? {}).map((id) => ({ name: id, enable_server: false })),
 });

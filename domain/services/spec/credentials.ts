@@ -106,7 +106,9 @@ const serverNames = (host: Host, service: string, { extra_san: more }: Credentia
     ...[service, `*.${service}`, ...more.filter((name) => EXTRA_NAME.test(name))].map(
       (name) => `${name}.zone.local`,
     ),
-    ...[host.instanceId, nodeName(host), 'localhost'],
+    host.instanceId,
+    nodeName(host),
+    'localhost',
   ]),
 ];
 

@@ -10,8 +10,12 @@ export const CATALOG = 'promenade/PKICatalog/v1';
 const names = z.array(z.string()).default([]);
 const description = z.string().optional();
 const certificate = z.strictObject({
-  ...{ document_name: credential.shape.name, description, common_name: z.string({ error: 'a name' }) },
-  ...{ hosts: names, groups: names, kubernetes_service_names: names },
+  document_name: credential.shape.name,
+  description,
+  common_name: z.string({ error: 'a name' }),
+  hosts: names,
+  groups: names,
+  kubernetes_service_names: names,
 });
 type Certificate = z.output<typeof certificate>;
 

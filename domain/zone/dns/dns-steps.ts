@@ -110,7 +110,10 @@ export function directorNames(
   ];
   return [
     {
-      ...{ step: `machines/${name}/api-names`, kind: 'dns-records', name: `${domain}-${name}`, role },
+      step: `machines/${name}/api-names`,
+      kind: 'dns-records',
+      name: `${domain}-${name}`,
+      role,
       summary: `leading director.${domain} to ${name}`,
       plan: { hostedZoneId: output(HOSTED_ZONE), records },
       after: [after],

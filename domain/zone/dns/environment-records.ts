@@ -89,7 +89,9 @@ export function answersOf({ records, before }: Moved) {
       ? []
       : [
           {
-            ...{ name: first.name, type: first.type, values: first.values },
+            name: first.name,
+            type: first.type,
+            values: first.values,
             ...(others.length === 0 ? {} : { or: others.map(({ values }) => values) }),
           },
         ],

@@ -35,7 +35,10 @@ export function privateNameSteps(
   ];
   return [
     {
-      ...{ step: `machines/${name}/names`, kind: 'dns-records', name: `${domain}-${name}`, role },
+      step: `machines/${name}/names`,
+      kind: 'dns-records',
+      name: `${domain}-${name}`,
+      role,
       summary: `naming ${name} in the private hosted zone`,
       plan: { hostedZoneId: output(PRIVATE_ZONE), records },
     },

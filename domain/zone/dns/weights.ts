@@ -65,14 +65,17 @@ export function checksFor(manifest: ZoneManifest, records: readonly LeadingRecor
       `Cannot look after zone "${manifest.zone}": its borders have no public port`,
     );
   return [...new Set(lacking)].map((zone) => ({
-    ...{ zone, domain: `border.${zone}.${manifest.environment}` },
+    zone,
+    domain: `border.${zone}.${manifest.environment}`,
     port: port ?? 0,
   }));
 }
 
 export const checkSteps = (checks: readonly ZoneCheck[]): PlannedStep[] =>
   checks.map(({ zone, domain, port }) => ({
-    ...{ step: checkStep(zone), kind: 'health-check', name: domain },
+    step: checkStep(zone),
+    kind: 'health-check',
+    name: domain,
     summary: `having Route 53 look after ${domain}`,
     plan: { domain, port },
   }));

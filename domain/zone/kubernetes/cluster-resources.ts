@@ -29,7 +29,8 @@ export function clusterMade(volumes: readonly PersistentVolume[], loadBalancers:
   const names = kept.map(({ volume, claim }) => (claim === undefined ? volume : `${volume} of ${claim}`));
   const more = names.length > SHOWN ? [`${names.length - SHOWN} more`] : [];
   return {
-    ...{ volumes: volumes.length, loadBalancers },
+    volumes: volumes.length,
+    loadBalancers,
     ...(kept.length === 0 ? {} : { kept: [...names.slice(0, SHOWN), ...more].join(', ') }),
   };
 }

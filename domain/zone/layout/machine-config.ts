@@ -55,8 +55,13 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
     ...settingsOf(
       role,
       {
-        ...{ zone, temporal: facts.temporal, forwarding: spec.dns.forwarding },
-        ...{ https: spec.https, signIn: spec.signIn, monitoring: spec.monitoring, alerts: spec.alerts },
+        zone,
+        temporal: facts.temporal,
+        forwarding: spec.dns.forwarding,
+        https: spec.https,
+        signIn: spec.signIn,
+        monitoring: spec.monitoring,
+        alerts: spec.alerts,
         router: spec.router,
         ...hostsFact(spec),
       },

@@ -76,11 +76,16 @@ export function planAdoption(
   const again = schedules.map(({ id, type, everyMs, paused }) => ({ id, type, everyMs, paused }));
   const removed = removes ? strays.map(({ id }) => id) : [];
   return {
-    ...{ zone, state, parts: known.size },
+    zone,
+    state,
+    parts: known.size,
     lost: holding.holders.slice(0, SHOWN).map((holder) => lostOf(holder, manifest)),
     halfMade: halfMadeOf(manifest).slice(0, SHOWN),
     missing: missingOf(manifest, listed).slice(0, SHOWN),
-    ...{ strays, removes, watch: watched, schedules: again },
+    strays,
+    removes,
+    watch: watched,
+    schedules: again,
     ...(unreadable.length === 0 ? {} : { unreadable: unreadable.toSorted().slice(0, SHOWN_ERRORS) }),
     hash: sha256Hex(canonicalJson({ adopt: zone, createdAt, removed, watched, again })),
   };

@@ -126,8 +126,13 @@ export function joinPlan(
   const { zone, domain, spec, facts } = layout;
   const uses = usedBy(steps, needs, parts, `Cannot join ${machine.name} to zone "${zone}"`);
   const plan = {
-    ...{ zone, environment: spec.environment.domain, domain, machine, imageId: facts.imageId },
-    ...{ steps, uses },
+    zone,
+    environment: spec.environment.domain,
+    domain,
+    machine,
+    imageId: facts.imageId,
+    steps,
+    uses,
   };
   return { ...plan, hash: sha256Hex(canonicalJson({ join: plan })) };
 }
@@ -171,7 +176,9 @@ function asHost(
       ? { vpnGatewayId: via }
       : { networkInterfaceId: via };
   const routes = ROUTE_TABLES.map((table): PlannedStep => ({
-    ...{ ...common, step: `machines/${name}/route-${table}`, kind: 'route' },
+    ...common,
+    step: `machines/${name}/route-${table}`,
+    kind: 'route',
     summary: `routing ${host.address} to ${via} in route table ${table}`,
     plan: { routeTableId: output(routeTableStep(table)), destination: `${host.address}/32`, target },
   }));
@@ -183,7 +190,9 @@ function asHost(
     if (step.kind === 'route') return { ...step, plan: { ...step.plan, target } };
     if (step.kind !== 'instance') return step;
     return {
-      ...{ ...common, step: String(step.step), kind: 'host' },
+      ...common,
+      step: String(step.step),
+      kind: 'host',
       summary: `waiting for the host at ${host.address} to come with its token`,
       plan: { ...invited, zone: layout.zone, prefix },
       after: routes.map((route) => route.step),

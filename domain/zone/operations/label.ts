@@ -65,7 +65,14 @@ export function planLabels(
     Object.entries({ ...all, ...labels }).filter((label): label is [string, string] => label[1] !== null),
   );
   const plan = {
-    ...{ zone, environment, domain, machine, node, instanceId, labels, before },
+    zone,
+    environment,
+    domain,
+    machine,
+    node,
+    instanceId,
+    labels,
+    before,
     services: concerned(recorded, machine, groupsIn(all), groupsIn(next)),
     admission: { ...found, ref: found.ref, plan: { node, instanceId, labels: next } },
   };

@@ -7,7 +7,8 @@ import { labelsText, succeedingLabels } from './label.ts';
 import { selfReplaceText } from '../spec/machine-fields.ts';
 import { manifestKey } from '../state/manifest.ts';
 import { namingLines, type Naming } from '../dns/delegation.ts';
-import type { MachinePlan, ZoneGate, ZonePlan } from './create.ts';
+import type { MachinePlan } from '../layout/layout.ts';
+import type { ZoneGate, ZonePlan } from './create.ts';
 import { COMPONENT_VERSIONS } from '../spec/versions.ts';
 
 const GROUPS = {

@@ -86,12 +86,15 @@ export function planPromotion(
     share === undefined ? alone : sharedRecords(manifest, { share, other: from ?? '' }, alone, before);
   const checks = checksFor(manifest, records);
   const plan = {
-    ...{ zone, environment },
+    zone,
+    environment,
     ...(from === undefined ? {} : { from }),
     ...(withdraw ? {} : { to: zone }),
     ...(share === undefined ? {} : { share }),
     ...(checks.length === 0 ? {} : { checks }),
-    ...{ hostedZoneId: hostedZoneOf(manifest), records, before },
+    hostedZoneId: hostedZoneOf(manifest),
+    records,
+    before,
   };
   return { ...plan, hash: sha256Hex(canonicalJson({ promote: plan })) };
 }

@@ -76,10 +76,16 @@ export function planRemove(
       'all machines ask its address for names first; "zonewright node replace" gives that another machine',
     );
   const plan = {
-    ...{ zone, environment, domain, machine, role, instanceId: instanceId ?? '' },
+    zone,
+    environment,
+    domain,
+    machine,
+    role,
+    instanceId: instanceId ?? '',
     ...(role === 'worker' && instanceId !== undefined ? { node: nodeName({ instanceId, role }) } : {}),
     ...(role === 'director' ? { members: membersOf(placeMachine(about.spec, role, slot)) } : {}),
-    ...{ force, last },
+    force,
+    last,
     parts: going.map(({ step, kind, ref }) => ({ step, kind, id: ref?.id ?? 'begun' })),
   };
   return { ...plan, hash: sha256Hex(canonicalJson({ remove: plan })) };

@@ -87,7 +87,14 @@ export function planRestore(manifest: ZoneManifest, backup: Backup, userDataOf: 
   const uses = usedBy(steps, needs, manifest.made, `Cannot restore zone "${zone}"`);
   const { key, versionId, sha256, bytes, nonce, lastRevision } = snapshot;
   const plan = {
-    ...{ zone, environment, domain, backup: backup.backup, old, machine, steps, uses },
+    zone,
+    environment,
+    domain,
+    backup: backup.backup,
+    old,
+    machine,
+    steps,
+    uses,
     zoneCreatedAt: about.createdAt,
     snapshot: { key, versionId, sha256, bytes, nonce, lastRevision },
   };

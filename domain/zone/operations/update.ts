@@ -280,7 +280,12 @@ export const updateOutline = ({
   moves,
   watch,
 }: UpdatePlan): UpdateOutline => ({
-  ...{ domain, hash, watch, tags, rules: rules.length, labels: labels.length },
+  domain,
+  hash,
+  watch,
+  tags,
+  rules: rules.length,
+  labels: labels.length,
   // A slot without a machine has nothing to lose, and its etcd may not answer until it has one.
   backsUp: moves.some(({ remove }) => remove?.role === 'director' && remove.instanceId !== ''),
   adds: { from: moves.findIndex(onlyAdds), to: moves.findLastIndex(onlyAdds) + 1 },

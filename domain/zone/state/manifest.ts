@@ -139,7 +139,13 @@ export type ZoneAbout = Pick<
 export function aboutZone(manifest: ZoneManifest): ZoneAbout {
   const { zone, environment, domain, state, imageId, spec, facts, operation, createdAt } = manifest;
   return {
-    ...{ zone, environment, domain, state, imageId, spec, createdAt },
+    zone,
+    environment,
+    domain,
+    state,
+    imageId,
+    spec,
+    createdAt,
     ...(facts === undefined ? {} : { facts }),
     ...(operation === undefined ? {} : { operation }),
     machines: machineNames(manifest),

@@ -202,7 +202,9 @@ function dnsChallenges({ spec, domain }: ZoneLayout): PlanOf<'role'>['statements
     { Effect: 'Allow', Action: ['route53:GetChange'], Resource: [arn('change')] },
     { Effect: 'Allow', Action: ['route53:ListResourceRecordSets'], Resource: [arn('hostedzone')] },
     {
-      ...{ Effect: 'Allow', Action: [change], Resource: [arn('hostedzone')] },
+      Effect: 'Allow',
+      Action: [change],
+      Resource: [arn('hostedzone')],
       Condition: {
         'ForAllValues:StringEquals': {
           [`${change}RecordTypes`]: ['TXT'],

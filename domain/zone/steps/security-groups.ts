@@ -158,12 +158,18 @@ function groupSteps({ domain }: ZoneLayout, role: Grouped, rules: Rules): Planne
   const name = `${domain}-${role}`;
   return [
     {
-      ...{ step: securityGroupStep(role), kind: 'security-group', name, role },
+      step: securityGroupStep(role),
+      kind: 'security-group',
+      name,
+      role,
       summary: `creating security group ${role}`,
       plan: { vpcId: output(VPC), groupName: name, description: `Machines of role ${role} of ${domain}` },
     },
     {
-      ...{ step: rulesStep(role), kind: 'security-group-rules', name, role },
+      step: rulesStep(role),
+      kind: 'security-group-rules',
+      name,
+      role,
       summary: `setting the rules of security group ${role}`,
       plan: { groupId: output(securityGroupStep(role)), ...rules },
     },

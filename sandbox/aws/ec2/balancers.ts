@@ -47,11 +47,9 @@ export class Balancers {
     const world = this.#world;
     const [arn, dnsName] = [need(made, 'LoadBalancerArn'), `${need(made, 'DNSName')}.`];
     const card = await world.emulator.ec2('CreateNetworkInterface', {
-      ...{
-        SubnetId,
-        PrivateIpAddress: await anyAddress(world, SubnetId),
-        Description: `ELB net/${need(made, 'LoadBalancerName')}`,
-      },
+      SubnetId,
+      PrivateIpAddress: await anyAddress(world, SubnetId),
+      Description: `ELB net/${need(made, 'LoadBalancerName')}`,
       ...Object.fromEntries(groups.map((id, at) => [`SecurityGroupId.${at + 1}`, id])),
     });
     const interfaceId = need(objectOf(card, 'networkInterface'), 'networkInterfaceId');

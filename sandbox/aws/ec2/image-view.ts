@@ -48,52 +48,55 @@ export function imageAttribute(world: World, call: Call): Answer {
 
 function imageFacts(world: World, image: StoredImage): Readonly<Record<string, string>> {
   return {
-    ...{ name: image.name, description: image.description, 'image-id': image.id, state: imageState(image) },
-    ...{ architecture: image.architecture, 'owner-id': image.ownerId, 'creation-date': image.creationDate },
-    ...{ 'root-device-type': 'ebs', 'root-device-name': image.rootDeviceName, 'virtualization-type': 'hvm' },
-    ...{
-      'is-public': String(image.public),
-      'image-type': 'machine',
-      'ena-support': 'true',
-      hypervisor: 'xen',
-    },
-    ...{
-      'block-device-mapping.snapshot-id': image.snapshotId,
-      'owner-alias': image.ownerId === SOURCE_OWNER ? 'amazon' : '',
-    },
-    ...{
-      'block-device-mapping.encrypted': String(image.encrypted),
-      'source-instance-id': image.sourceInstanceId ?? '',
-    },
+    name: image.name,
+    description: image.description,
+    'image-id': image.id,
+    state: imageState(image),
+    architecture: image.architecture,
+    'owner-id': image.ownerId,
+    'creation-date': image.creationDate,
+    'root-device-type': 'ebs',
+    'root-device-name': image.rootDeviceName,
+    'virtualization-type': 'hvm',
+    'is-public': String(image.public),
+    'image-type': 'machine',
+    'ena-support': 'true',
+    hypervisor: 'xen',
+    'block-device-mapping.snapshot-id': image.snapshotId,
+    'owner-alias': image.ownerId === SOURCE_OWNER ? 'amazon' : '',
+    'block-device-mapping.encrypted': String(image.encrypted),
+    'source-instance-id': image.sourceInstanceId ?? '',
     'source-image-region': world.region,
   };
 }
 
 function imageXml(world: World, image: StoredImage): XmlObject {
   const ebs = {
-    ...{ snapshotId: image.snapshotId, volumeSize: ROOT_GIB, deleteOnTermination: 'true', volumeType: 'gp3' },
+    snapshotId: image.snapshotId,
+    volumeSize: ROOT_GIB,
+    deleteOnTermination: 'true',
+    volumeType: 'gp3',
     encrypted: String(image.encrypted),
   };
   return {
-    ...{ imageId: image.id, name: image.name, description: image.description, imageState: imageState(image) },
-    ...{ imageOwnerId: image.ownerId, isPublic: String(image.public), architecture: image.architecture },
-    ...{
-      imageLocation: `${image.ownerId}/${image.name}`,
-      imageType: 'machine',
-      creationDate: image.creationDate,
-    },
-    ...{
-      rootDeviceType: 'ebs',
-      rootDeviceName: image.rootDeviceName,
-      virtualizationType: 'hvm',
-      hypervisor: 'xen',
-    },
-    ...{
-      enaSupport: 'true',
-      bootMode: 'uefi-preferred',
-      platformDetails: 'Linux/UNIX',
-      usageOperation: 'RunInstances',
-    },
+    imageId: image.id,
+    name: image.name,
+    description: image.description,
+    imageState: imageState(image),
+    imageOwnerId: image.ownerId,
+    isPublic: String(image.public),
+    architecture: image.architecture,
+    imageLocation: `${image.ownerId}/${image.name}`,
+    imageType: 'machine',
+    creationDate: image.creationDate,
+    rootDeviceType: 'ebs',
+    rootDeviceName: image.rootDeviceName,
+    virtualizationType: 'hvm',
+    hypervisor: 'xen',
+    enaSupport: 'true',
+    bootMode: 'uefi-preferred',
+    platformDetails: 'Linux/UNIX',
+    usageOperation: 'RunInstances',
     ...(image.imdsSupport === undefined ? {} : { imdsSupport: image.imdsSupport }),
     ...(image.sourceInstanceId === undefined ? {} : { sourceInstanceId: image.sourceInstanceId }),
     ...(image.sourceImageId === undefined

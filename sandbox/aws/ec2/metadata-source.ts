@@ -48,8 +48,10 @@ export class FrontMetadata implements MetadataSource {
   async #look(vpcId: string, privateIp: string): Promise<InstanceFacts | undefined> {
     const world = this.#world;
     const instance = await this.#describe({
-      ...{ 'Filter.1.Name': 'private-ip-address', 'Filter.1.Value.1': privateIp },
-      ...{ 'Filter.2.Name': 'vpc-id', 'Filter.2.Value.1': vpcId },
+      'Filter.1.Name': 'private-ip-address',
+      'Filter.1.Value.1': privateIp,
+      'Filter.2.Name': 'vpc-id',
+      'Filter.2.Value.1': vpcId,
     });
     const id = textOf(instance, 'instanceId');
     if (instance === undefined || id === undefined) return undefined;
@@ -67,7 +69,12 @@ export class FrontMetadata implements MetadataSource {
       textOf(tag, 'value') ?? '',
     ]);
     return {
-      ...{ instanceId: id, privateIp, subnetId, vpcId, region: world.region, accountId: world.accountId },
+      instanceId: id,
+      privateIp,
+      subnetId,
+      vpcId,
+      region: world.region,
+      accountId: world.accountId,
       imageId: textOf(instance, 'imageId') ?? '',
       instanceType: textOf(instance, 'instanceType') ?? '',
       hostname: textOf(instance, 'privateDnsName') ?? '',

@@ -170,7 +170,14 @@ function securityGroupModel(group: XmlObject): SecurityGroupModel {
 }
 
 const PROTOCOLS: Readonly<Record<string, SecurityRuleModel['protocol']>> = {
-  ...{ tcp: 'tcp', '6': 'tcp', udp: 'udp', '17': 'udp', icmp: 'icmp', '1': 'icmp', '-1': '-1', all: '-1' },
+  tcp: 'tcp',
+  '6': 'tcp',
+  udp: 'udp',
+  '17': 'udp',
+  icmp: 'icmp',
+  '1': 'icmp',
+  '-1': '-1',
+  all: '-1',
 };
 
 function ruleModels(permission: XmlObject): SecurityRuleModel[] {
@@ -198,8 +205,10 @@ function aclOf(subnetId: string, acls: readonly XmlObject[]): Pick<SubnetModel, 
   const acl = entries.map((entry) => {
     const [from, to] = [textOf(entry, 'portRange', 'from'), textOf(entry, 'portRange', 'to')];
     return {
-      ...{ egress: entry['egress'] === 'true', allows: entry['ruleAction'] === 'allow' },
-      ...{ cidr: need(entry, 'cidrBlock'), protocol: need(entry, 'protocol') },
+      egress: entry['egress'] === 'true',
+      allows: entry['ruleAction'] === 'allow',
+      cidr: need(entry, 'cidrBlock'),
+      protocol: need(entry, 'protocol'),
       ...(to === undefined ? {} : { ports: `${from ?? 0}-${to}` }),
     };
   });

@@ -36,8 +36,12 @@ type SnapshotFacts = Pick<StoredSnapshot, 'layers' | 'encrypted' | 'volumeId' | 
 export function newSnapshot(world: World, call: Call, facts: SnapshotFacts): StoredSnapshot {
   const now = Date.now();
   const snapshot = {
-    ...{ id: newId('snap-'), ownerId: world.accountId, startTime: new Date(now).toISOString() },
-    ...{ tags: tagSpecification(call.params, 'snapshot'), completeAt: now + world.delays.imageMs, ...facts },
+    id: newId('snap-'),
+    ownerId: world.accountId,
+    startTime: new Date(now).toISOString(),
+    tags: tagSpecification(call.params, 'snapshot'),
+    completeAt: now + world.delays.imageMs,
+    ...facts,
   };
   world.images.addSnapshot(snapshot);
   return snapshot;
@@ -52,13 +56,16 @@ export function newImage(
   const now = Date.now();
   return {
     ...named,
-    ...{
-      ownerId: world.accountId,
-      description: call.params.get('Description') ?? '',
-      architecture: 'x86_64',
-    },
-    ...{ creationDate: new Date(now).toISOString(), rootDeviceName: ROOT_DEVICE, snapshotId: snapshot.id },
-    ...{ layers: snapshot.layers, encrypted: snapshot.encrypted, public: false },
-    ...{ tags: tagSpecification(call.params, 'image'), availableAt: now + world.delays.imageMs },
+    ownerId: world.accountId,
+    description: call.params.get('Description') ?? '',
+    architecture: 'x86_64',
+    creationDate: new Date(now).toISOString(),
+    rootDeviceName: ROOT_DEVICE,
+    snapshotId: snapshot.id,
+    layers: snapshot.layers,
+    encrypted: snapshot.encrypted,
+    public: false,
+    tags: tagSpecification(call.params, 'image'),
+    availableAt: now + world.delays.imageMs,
   };
 }

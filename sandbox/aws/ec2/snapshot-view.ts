@@ -34,26 +34,28 @@ export function describeSnapshots(world: World, call: Call): Answer {
 
 function snapshotFacts(snapshot: StoredSnapshot): Readonly<Record<string, string>> {
   return {
-    ...{ 'snapshot-id': snapshot.id, 'volume-id': snapshot.volumeId, description: snapshot.description },
-    ...{
-      status: snapshotState(snapshot),
-      'owner-id': snapshot.ownerId,
-      encrypted: String(snapshot.encrypted),
-    },
-    ...{ 'volume-size': ROOT_GIB, 'start-time': snapshot.startTime },
+    'snapshot-id': snapshot.id,
+    'volume-id': snapshot.volumeId,
+    description: snapshot.description,
+    status: snapshotState(snapshot),
+    'owner-id': snapshot.ownerId,
+    encrypted: String(snapshot.encrypted),
+    'volume-size': ROOT_GIB,
+    'start-time': snapshot.startTime,
   };
 }
 
 export function snapshotXml(snapshot: StoredSnapshot): XmlObject {
   return {
-    ...{ snapshotId: snapshot.id, volumeId: snapshot.volumeId, status: snapshotState(snapshot) },
-    ...{ startTime: snapshot.startTime, progress: snapshotState(snapshot) === 'completed' ? '100%' : '50%' },
-    ...{
-      ownerId: snapshot.ownerId,
-      volumeSize: ROOT_GIB,
-      description: snapshot.description,
-      storageTier: 'standard',
-    },
+    snapshotId: snapshot.id,
+    volumeId: snapshot.volumeId,
+    status: snapshotState(snapshot),
+    startTime: snapshot.startTime,
+    progress: snapshotState(snapshot) === 'completed' ? '100%' : '50%',
+    ownerId: snapshot.ownerId,
+    volumeSize: ROOT_GIB,
+    description: snapshot.description,
+    storageTier: 'standard',
     encrypted: String(snapshot.encrypted),
     ...(snapshot.kmsKeyId === undefined ? {} : { kmsKeyId: snapshot.kmsKeyId }),
     tagSet: tagsXml(snapshot.tags),

@@ -112,7 +112,7 @@ export function filtersOf(params: URLSearchParams): Filter[] {
 
 /** Takes every parameter of this name (`Name`, `Name.1`, `Name.1.Key` …) away. */
 export function deleteParams(params: URLSearchParams, name: string): void {
-  for (const key of [...params.keys()]) if (key === name || key.startsWith(`${name}.`)) params.delete(key);
+  for (const key of Array.from(params.keys())) if (key === name || key.startsWith(`${name}.`)) params.delete(key);
 }
 
 export function setFilters(params: URLSearchParams, filters: readonly Filter[]): void {

@@ -51,7 +51,9 @@ async function listKind(world: World, kind: Kind): Promise<InventoryItem[]> {
     const name = textOf(item, 'groupName') ?? textOf(item, 'name');
     return [
       {
-        ...{ kind: kind.resourceType, id, tags: tagsOf(itemsOf(item, 'tagSet')) },
+        kind: kind.resourceType,
+        id,
+        tags: tagsOf(itemsOf(item, 'tagSet')),
         ...(parent === undefined ? {} : { parent }),
         ...(state === undefined ? {} : { state }),
         ...(name === undefined ? {} : { name }),

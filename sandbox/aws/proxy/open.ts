@@ -81,7 +81,10 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
   const metadata = new FrontMetadata(world);
   let register = (_domain: string): Promise<void> => Promise.resolve();
   const controlParts: ControlParts = {
-    ...{ log, faults, computer: addresses.computer, quotas: world.quotas },
+    log,
+    faults,
+    computer: addresses.computer,
+    quotas: world.quotas,
     inventory: () => takeInventory(world, server),
     health: async () => void (await emulator.ec2('DescribeRegions')),
     setLink: (id: string, up: boolean) => setLink(world, id, up),
@@ -91,7 +94,12 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
     registerDomain: (domain: string) => register(domain),
   };
   const front: Front = new Front({
-    ...{ world, identities, access, faults, stale, log },
+    world,
+    identities,
+    access,
+    faults,
+    stale,
+    log,
     rules: [
       options.watch ?? [],
       simulations(world, access),
@@ -104,7 +112,10 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
   await removeDefaultVpcs(emulator);
   await world.mirror.apply();
   return {
-    ...{ metadata, route53: world.route53, faults, world },
+    metadata,
+    route53: world.route53,
+    faults,
+    world,
     listen: (host, port) => front.listen(host, port),
     registerSourceImage: (name, folder) => world.images.registerSource(name, folder),
     onDomain: (listener) => void (register = listener),
@@ -140,9 +151,24 @@ function makeWorld(
   const instances: Instances = new Instances({ emulator, machines, images, mirror, ec2Lock, haltSeconds });
   const route53 = new Route53(addresses, delays.changeMs);
   return {
-    ...{ profile, delays, quotas: { ...profile.quotas } },
-    ...{ region, accountId, addresses, emulator, identities, images, instances, network, machines },
-    ...{ mirror, route53, ec2Lock, natGateways, startBalancer, read },
+    profile,
+    delays,
+    quotas: { ...profile.quotas },
+    region,
+    accountId,
+    addresses,
+    emulator,
+    identities,
+    images,
+    instances,
+    network,
+    machines,
+    mirror,
+    route53,
+    ec2Lock,
+    natGateways,
+    startBalancer,
+    read,
   };
 }
 

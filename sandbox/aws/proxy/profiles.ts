@@ -50,8 +50,15 @@ export interface Profile {
 
 const usual: Profile = {
   delays: {
-    ...{ natMs: 2_000, imageMs: 1_500, changeMs: 1_000, iamMs: 15_000, policyMs: 0, detachedMs: 0 },
-    ...{ terminatedMs: 10 * 60_000, haltSeconds: 30, volumeMs: 1_000 },
+    natMs: 2_000,
+    imageMs: 1_500,
+    changeMs: 1_000,
+    iamMs: 15_000,
+    policyMs: 0,
+    detachedMs: 0,
+    terminatedMs: 10 * 60_000,
+    haltSeconds: 30,
+    volumeMs: 1_000,
   },
   windowMs: 2_000,
   copyBytes: 5 * 1024 ** 3,
@@ -68,7 +75,11 @@ const hostile = {
   ...usual,
   delays: {
     ...usual.delays,
-    ...{ natMs: 150_000, imageMs: 240_000, changeMs: 30_000, policyMs: 10_000, detachedMs: 10_000 },
+    natMs: 150_000,
+    imageMs: 240_000,
+    changeMs: 30_000,
+    policyMs: 10_000,
+    detachedMs: 10_000,
     volumeMs: 10_000,
   },
   windowMs: 60_000,

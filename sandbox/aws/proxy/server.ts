@@ -72,9 +72,15 @@ export class Front {
     params: Readonly<Record<string, string>> = {},
   ): Promise<XmlObject> {
     const call = {
-      ...{ id: 'internal', service, action, method: 'POST', path: '/', query: new URLSearchParams() },
+      id: 'internal',
+      service,
+      action,
+      method: 'POST',
+      path: '/',
+      query: new URLSearchParams(),
       headers: { 'content-type': 'application/x-www-form-urlencoded; charset=utf-8' },
-      ...{ body: Buffer.alloc(0), identity: INTERNAL },
+      body: Buffer.alloc(0),
+      identity: INTERNAL,
       params: new URLSearchParams({ Action: action, Version: '2016-11-15', ...params }),
     };
     return (await this.#chain(call)(call)).document?.fields ?? {};
@@ -94,8 +100,14 @@ export class Front {
     if (path.startsWith('/_sandbox')) return this.#parts.control(request, response);
     const query = new URLSearchParams(cut === -1 ? '' : url.slice(cut + 1).replaceAll('+', '%2B'));
     const passage: Passage = {
-      ...{ id: randomUUID(), path, query, startedAt: Date.now() },
-      ...{ service: '', action: '', status: 0, fault: undefined },
+      id: randomUUID(),
+      path,
+      query,
+      startedAt: Date.now(),
+      service: '',
+      action: '',
+      status: 0,
+      fault: undefined,
     };
     try {
       await this.#answer(passage, request, response);
@@ -119,7 +131,10 @@ export class Front {
     passage.action = call.action;
     if (this.#parts.log.hasParameters) passage.parameters = parametersOf(call.params);
     const identity = this.#parts.identities.verify(claim, {
-      ...{ method: call.method, path: passage.path, query: passage.query, headers: request.headers },
+      method: call.method,
+      path: passage.path,
+      query: passage.query,
+      headers: request.headers,
       payloadHash: sha256(body),
     });
     passage.identity = identity;
@@ -128,7 +143,9 @@ export class Front {
     );
     passage.fault = effects[0]?.kind;
     const answer = await strike({
-      ...{ service: call.service, effects, socket: request.socket },
+      service: call.service,
+      effects,
+      socket: request.socket,
       detach: async () => undefined,
       work: async () => {
         const identified = { ...call, identity };

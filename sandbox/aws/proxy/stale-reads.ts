@@ -25,7 +25,7 @@ export class StaleReads implements Rule {
 
   /** Hides what this call created. */
   hide(call: Call, answer: Answer, seconds: number): void {
-    const given = new Set([...call.params.values()]);
+    const given = new Set(call.params.values());
     const until = Date.now() + seconds * 1000;
     for (const id of idsIn(answer.document?.fields)) if (!given.has(id)) this.#hidden.set(id, until);
     for (const name of NAMES) {

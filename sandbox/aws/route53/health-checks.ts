@@ -16,7 +16,8 @@ export function createHealthCheck(store: ZoneStore, { call, fields }: Request): 
   const callerReference = textOf(fields, 'CallerReference') ?? '';
   const config = objectOf(fields, 'HealthCheckConfig');
   const wanted = {
-    ...{ callerReference, domain: normalName(textOf(config, 'FullyQualifiedDomainName') ?? '') },
+    callerReference,
+    domain: normalName(textOf(config, 'FullyQualifiedDomainName') ?? ''),
     port: Number(textOf(config, 'Port')),
     intervalSeconds: Number(textOf(config, 'RequestInterval') ?? 30),
     threshold: Number(textOf(config, 'FailureThreshold') ?? 3),
@@ -52,7 +53,9 @@ export function deleteHealthCheck(store: ZoneStore, { call, id }: Request): Answ
 export const listHealthChecks = (store: ZoneStore, { call }: Request): Answer =>
   respond(call, {
     HealthChecks: { HealthCheck: checksOf(store).map(checkXml) },
-    ...{ Marker: '', IsTruncated: 'false', MaxItems: '100' },
+    Marker: '',
+    IsTruncated: 'false',
+    MaxItems: '100',
   });
 
 export const checksOf = ({ healthChecks }: ZoneStore): HealthCheck[] =>
@@ -66,10 +69,15 @@ export function checkOf(store: ZoneStore, id: string): HealthCheck {
 }
 
 const checkXml = (check: HealthCheck): XmlObject => ({
-  ...{ Id: check.id, CallerReference: check.callerReference, HealthCheckVersion: '1' },
+  Id: check.id,
+  CallerReference: check.callerReference,
+  HealthCheckVersion: '1',
   HealthCheckConfig: {
-    ...{ Type: 'TCP', Port: String(check.port), FullyQualifiedDomainName: check.domain.replace(/\.$/, '') },
-    ...{ RequestInterval: String(check.intervalSeconds), FailureThreshold: String(check.threshold) },
+    Type: 'TCP',
+    Port: String(check.port),
+    FullyQualifiedDomainName: check.domain.replace(/\.$/, ''),
+    RequestInterval: String(check.intervalSeconds),
+    FailureThreshold: String(check.threshold),
   },
 });
 

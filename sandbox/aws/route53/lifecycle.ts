@@ -22,7 +22,12 @@ export function createHostedZone(store: ZoneStore, { call, fields, changeMs }: R
   if (set !== undefined) refuseConflict(store, name, set);
   const delegationSet = set ?? store.openSet(undefined);
   const zone: HostedZone = {
-    ...{ id: newId('Z'), name, callerReference, delegationSet, tags: {}, serial: 1 },
+    id: newId('Z'),
+    name,
+    callerReference,
+    delegationSet,
+    tags: {},
+    serial: 1,
     comment: textOf(objectOf(fields, 'HostedZoneConfig'), 'Comment') ?? '',
     ...(vpcId === undefined ? {} : { vpc: { id: vpcId, region: textOf(fields, 'VPC', 'VPCRegion') ?? '' } }),
     records: apexRecords(name, delegationSet),

@@ -64,7 +64,8 @@ function readRecord(fields: XmlObject): RecordSet {
       ? {}
       : {
           weighted: {
-            ...{ identifier, weight: Number(weight) },
+            identifier,
+            weight: Number(weight),
             ...(healthCheckId === undefined ? {} : { healthCheckId }),
           },
         }),

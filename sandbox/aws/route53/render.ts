@@ -40,7 +40,8 @@ export function changeXml(change: Change, changeMs: number): XmlObject {
 export function recordXml(record: RecordSet): XmlObject {
   const { name, type, ttl, values, alias, weighted } = record;
   const policy = weighted && {
-    ...{ SetIdentifier: weighted.identifier, Weight: String(weighted.weight) },
+    SetIdentifier: weighted.identifier,
+    Weight: String(weighted.weight),
     ...(weighted.healthCheckId === undefined ? {} : { HealthCheckId: weighted.healthCheckId }),
   };
   if (alias !== undefined) {

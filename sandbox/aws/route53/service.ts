@@ -85,7 +85,9 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const sets = [...store.sets.values()].filter((set) => set.reusable);
     return respond(call, {
       DelegationSets: { DelegationSet: sets.map((set) => delegationSetXml(set)) },
-      ...{ Marker: '', IsTruncated: 'false', MaxItems: '100' },
+      Marker: '',
+      IsTruncated: 'false',
+      MaxItems: '100',
     });
   },
   ChangeTagsForResource: (store, { call, id, fields }) => {
@@ -138,7 +140,9 @@ function listHostedZones(store: ZoneStore, { call }: Request): Answer {
     : { Marker: marker ?? '', ...(rest && { NextMarker: rest.id }) };
   return respond(call, {
     HostedZones: { HostedZone: zones.slice(0, most).map((zone) => zoneXml(zone)) },
-    ...{ IsTruncated: String(rest !== undefined), MaxItems: String(most), ...markers },
+    IsTruncated: String(rest !== undefined),
+    MaxItems: String(most),
+    ...markers,
   });
 }
 
@@ -149,7 +153,8 @@ function listRecords(store: ZoneStore, { call, id }: Request): Answer {
   const rest = records[most];
   return respond(call, {
     ResourceRecordSets: { ResourceRecordSet: records.slice(0, most).map((record) => recordXml(record)) },
-    ...{ IsTruncated: String(rest !== undefined), MaxItems: String(most) },
+    IsTruncated: String(rest !== undefined),
+    MaxItems: String(most),
     ...(rest && { NextRecordName: rest.name, NextRecordType: rest.type }),
     ...(rest?.weighted && { NextRecordIdentifier: rest.weighted.identifier }),
   });

@@ -82,7 +82,10 @@ async function describe(world: World, call: Call, next: Next): Promise<Answer> {
 
 function holds(name: string, pattern: string, tag: XmlObject): boolean {
   const names: Readonly<Record<string, string>> = {
-    ...{ 'resource-id': 'resourceId', 'resource-type': 'resourceType', key: 'key', value: 'value' },
+    'resource-id': 'resourceId',
+    'resource-type': 'resourceType',
+    key: 'key',
+    value: 'value',
   };
   if (name.startsWith('tag:'))
     return tag['key'] === name.slice(4) && matchesPattern(pattern, String(tag['value']));

@@ -52,7 +52,9 @@ async function createImage(world: World, call: Call): Promise<Answer> {
   const layers = await world.instances.capture(record);
   const id = newId('ami-');
   const snapshot = newSnapshot(world, call, {
-    ...{ layers, encrypted: record.encrypted, volumeId },
+    layers,
+    encrypted: record.encrypted,
+    volumeId,
     description: `Created by CreateImage(${record.id}) for ${id}`,
   });
   const image = newImage(world, call, snapshot, { id, name });
@@ -86,7 +88,8 @@ function copyImage(world: World, call: Call): Answer {
   const id = newId('ami-');
   const kmsKeyId = call.params.get('KmsKeyId');
   const snapshot = newSnapshot(world, call, {
-    ...{ layers: source.layers, volumeId: 'vol-ffffffff' },
+    layers: source.layers,
+    volumeId: 'vol-ffffffff',
     encrypted: source.encrypted || kmsKeyId !== null || call.params.get('Encrypted') === 'true',
     description: `Copied for DestinationAmi ${id} from SourceAmi ${source.id}`,
     ...(kmsKeyId === null ? {} : { kmsKeyId }),

@@ -19,29 +19,33 @@ interface Transition {
 
 const TRANSITIONS: Readonly<Record<string, Transition>> = {
   StartInstances: {
-    ...{ from: ['stopped'], idle: ['pending', 'running'], verb: 'started' },
+    from: ['stopped'],
+    idle: ['pending', 'running'],
+    verb: 'started',
     act: async (world, record) => {
       await world.emulator.ec2('StartInstances', { 'InstanceId.1': record.id });
       world.instances.start(record);
     },
   },
   StopInstances: {
-    ...{ from: ['pending', 'running'], idle: ['stopping', 'stopped'], verb: 'stopped' },
+    from: ['pending', 'running'],
+    idle: ['stopping', 'stopped'],
+    verb: 'stopped',
     act: async (world, record, call) => {
       await world.emulator.ec2('StopInstances', { 'InstanceId.1': record.id });
       world.instances.stop(record, call.params.get('Force') === 'true');
     },
   },
   RebootInstances: {
-    ...{ from: ['pending', 'running'], idle: [], verb: 'rebooted' },
+    from: ['pending', 'running'],
+    idle: [],
+    verb: 'rebooted',
     act: (world, record) => world.instances.reboot(record),
   },
   TerminateInstances: {
-    ...{
-      from: ['pending', 'running', 'stopping', 'stopped'],
-      idle: ['shutting-down', 'terminated'],
-      verb: 'terminated',
-    },
+    from: ['pending', 'running', 'stopping', 'stopped'],
+    idle: ['shutting-down', 'terminated'],
+    verb: 'terminated',
     act: (world, record) => world.instances.terminate(record),
   },
 };

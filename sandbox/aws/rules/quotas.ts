@@ -16,15 +16,21 @@ interface Counted {
 
 const COUNTED: Readonly<Record<string, Counted>> = {
   CreateVpc: {
-    ...{ quota: 'vpcs', code: 'VpcLimitExceeded', things: 'VPCs' },
+    quota: 'vpcs',
+    code: 'VpcLimitExceeded',
+    things: 'VPCs',
     there: async ({ read }) => itemsOf(await read('DescribeVpcs'), 'vpcSet'),
   },
   AllocateAddress: {
-    ...{ quota: 'addresses', code: 'AddressLimitExceeded', things: 'addresses' },
+    quota: 'addresses',
+    code: 'AddressLimitExceeded',
+    things: 'addresses',
     there: async ({ read }) => itemsOf(await read('DescribeAddresses'), 'addressesSet'),
   },
   CreateRoute: {
-    ...{ quota: 'routes', code: 'RouteLimitExceeded', things: 'routes' },
+    quota: 'routes',
+    code: 'RouteLimitExceeded',
+    things: 'routes',
     there: async ({ read }, params) => {
       const found = await read('DescribeRouteTables', { 'RouteTableId.1': params.get('RouteTableId') ?? '' });
       return itemsOf(itemsOf(found, 'routeTableSet')[0], 'routeSet').filter(

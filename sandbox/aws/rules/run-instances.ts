@@ -94,7 +94,13 @@ async function launchOne(world: World, original: Call, next: Next, image: Stored
   for (const disk of diskIds)
     await world.machines.volumes.attach(id, { id: disk, gib: 1, isEphemeral: true });
   world.instances.launch({
-    ...{ id, imageId: image.id, layers: image.layers, encrypted, vCpus, interfaceId, diskIds },
+    id,
+    imageId: image.id,
+    layers: image.layers,
+    encrypted,
+    vCpus,
+    interfaceId,
+    diskIds,
     isHollow: params.get('InstanceType') === world.instances.hollowType,
     tenancy: params.get('Placement.Tenancy') ?? 'default',
     rootDeviceName: image.rootDeviceName,
@@ -261,7 +267,9 @@ async function zoneOf(world: World, params: URLSearchParams): Promise<string> {
 
 async function refuseWhereNotOffered(world: World, type: string, zone: string): Promise<void> {
   const found = await world.read('DescribeInstanceTypeOfferings', {
-    ...{ LocationType: 'availability-zone', 'Filter.1.Name': 'instance-type', 'Filter.1.Value.1': type },
+    LocationType: 'availability-zone',
+    'Filter.1.Name': 'instance-type',
+    'Filter.1.Value.1': type,
   });
   const zones = itemsOf(found, 'instanceTypeOfferingSet').map((each) => textOf(each, 'location') ?? '');
   if (zones.includes(zone)) return;

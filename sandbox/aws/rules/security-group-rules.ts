@@ -9,8 +9,16 @@ import type { World } from '../proxy/world.ts';
 import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 const SAME = [
-  ...['securityGroupRuleId', 'groupId', 'isEgress', 'ipProtocol', 'fromPort', 'toPort'],
-  ...['cidrIpv4', 'cidrIpv6', 'prefixListId', 'description'],
+  'securityGroupRuleId',
+  'groupId',
+  'isEgress',
+  'ipProtocol',
+  'fromPort',
+  'toPort',
+  'cidrIpv4',
+  'cidrIpv6',
+  'prefixListId',
+  'description',
 ];
 
 export function securityGroupRules(world: World): Rule {

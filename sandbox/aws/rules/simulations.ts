@@ -2,7 +2,7 @@
  * What a role would be allowed, by the same evaluation that its requests go through.
  * https://docs.aws.amazon.com/IAM/latest/APIReference/API_SimulatePrincipalPolicy.html
  */
-import reference from '../iam-actions.json';
+import reference from '../iam-actions.json' with { type: 'json' };
 import type { Access } from '../iam/access.ts';
 import { adminArn } from '../iam/identity.ts';
 import type { Context } from '../iam/permission.ts';

@@ -36,7 +36,8 @@ async function createSnapshot(world: World, call: Call): Promise<Answer> {
     );
   }
   const snapshot = newSnapshot(world, call, {
-    ...{ volumeId, description: call.params.get('Description') ?? '' },
+    volumeId,
+    description: call.params.get('Description') ?? '',
     encrypted: textOf(volume, 'encrypted') === 'true',
     layers: isRoot ? await world.instances.capture(record) : [],
   });

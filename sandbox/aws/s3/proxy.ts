@@ -198,8 +198,11 @@ const BOTH = ['Decrypt', 'GenerateDataKey'] as const;
 const USES: Readonly<Record<string, readonly string[]>> = {
   GetObject: ['Decrypt'],
   PutObject: ['GenerateDataKey'],
-  ...{ CopyObject: BOTH, CreateMultipartUpload: BOTH, UploadPartCopy: BOTH },
-  ...{ UploadPart: ['Decrypt'], CompleteMultipartUpload: ['Decrypt'] },
+  CopyObject: BOTH,
+  CreateMultipartUpload: BOTH,
+  UploadPartCopy: BOTH,
+  UploadPart: ['Decrypt'],
+  CompleteMultipartUpload: ['Decrypt'],
 };
 
 interface Parts {

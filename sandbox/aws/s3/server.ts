@@ -15,9 +15,22 @@ export interface S3Request {
 
 /** Said anew, or about one connection only. */
 const DROPPED = new Set([
-  ...['host', 'connection', 'authorization', 'expect', 'keep-alive', 'proxy-authorization', 'te'],
-  ...['x-amz-date', 'x-amz-security-token', 'date', 'accept-encoding', 'user-agent', 'amz-sdk-invocation-id'],
-  ...['amz-sdk-request', 'x-amz-user-agent', 'x-amz-expected-bucket-owner'],
+  'host',
+  'connection',
+  'authorization',
+  'expect',
+  'keep-alive',
+  'proxy-authorization',
+  'te',
+  'x-amz-date',
+  'x-amz-security-token',
+  'date',
+  'accept-encoding',
+  'user-agent',
+  'amz-sdk-invocation-id',
+  'amz-sdk-request',
+  'x-amz-user-agent',
+  'x-amz-expected-bucket-owner',
 ]);
 
 const PRESIGNING = /^X-Amz-(Algorithm|Credential|Date|Expires|SignedHeaders|Signature|Security-Token)$/;

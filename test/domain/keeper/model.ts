@@ -74,15 +74,25 @@ export const nameOf = (operation: number): string => NAMES[operation] ?? '';
 /** They ask in this order; C may be a child of A. @param scopes of A, B and C; the whole zone without one */
 export const requestsOf = (isFamily: boolean, scopes: readonly Scope[] = []): AdmissionRequest[] =>
   NAMES.map((name, n) => ({
-    ...{ operation: name, workflowId: name, firstRunId: name, type: 'NodeJoin', zone: 'z' },
-    ...{ askedAt: String(n), wait: true, ...(isFamily && name === 'C' ? { under: 'A' } : {}) },
+    operation: name,
+    workflowId: name,
+    firstRunId: name,
+    type: 'NodeJoin',
+    zone: 'z',
+    askedAt: String(n),
+    wait: true,
+    ...(isFamily && name === 'C' ? { under: 'A' } : {}),
     ...scopes[n],
   }));
 
 export const beginning = (faults: number): World => ({
   store: unheld('z'),
   operations: NAMES.map(() => ({ state: 'asks', unsure: false })),
-  ...{ attempts: [], keepers: [{}, {}], grants: [], faults, restored: 0 },
+  attempts: [],
+  keepers: [{}, {}],
+  grants: [],
+  faults,
+  restored: 0,
 });
 
 const leaseOf = ({ fence: { operation, number, turn } }: Attempt): string =>
@@ -106,7 +116,11 @@ export const replaced = <T>(all: readonly T[], at: number, by: T): T[] =>
   all.map((one, n) => (n === at ? by : one));
 
 export const attemptOf = (by: number, fence: Fence): Attempt => ({
-  ...{ by, fence, has: 'nothing', lost: false, waitedFor: 0 },
+  by,
+  fence,
+  has: 'nothing',
+  lost: false,
+  waitedFor: 0,
 });
 
 /** What operations and their activities may do next. */

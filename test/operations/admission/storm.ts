@@ -76,8 +76,14 @@ export const begin = (
     workflowTaskTimeout: '3 seconds',
     args: [
       {
-        ...{ actor: 'harness', environment: 'dev', onFailure: 'roll-back', zone },
-        ...{ bucket: context.store.bucket, acts: 3, everyMs: 20, ...input },
+        actor: 'harness',
+        environment: 'dev',
+        onFailure: 'roll-back',
+        zone,
+        bucket: context.store.bucket,
+        acts: 3,
+        everyMs: 20,
+        ...input,
       },
     ],
   });

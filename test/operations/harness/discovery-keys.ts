@@ -18,8 +18,10 @@ export async function discoveryAccess(border: Machine): Promise<string[] | undef
   if (discovery === undefined) return undefined;
   const pki = '/etc/zonewright/pki';
   return [
-    ...[`--cacert=${pki}/discovery-ca.crt`, `--endpoints=${discovery.endpoints.join(',')}`],
-    ...[`--cert=${pki}/discovery-operator.crt`, `--key=${pki}/discovery-operator.key`],
+    `--cacert=${pki}/discovery-ca.crt`,
+    `--endpoints=${discovery.endpoints.join(',')}`,
+    `--cert=${pki}/discovery-operator.crt`,
+    `--key=${pki}/discovery-operator.key`,
   ];
 }
 

@@ -65,8 +65,13 @@ async function creation(lab: Laboratory, run: string, other: Partial<ZoneSpec>):
     workflowId: `harness-create-${run}`,
     own: [plan.zone, plan.hash.slice(0, 8), run],
     input: {
-      ...{ actor: 'harness', onFailure: 'roll-back', approvedPlan: plan.hash },
-      ...{ environment: plan.environment, zone: plan.zone, spec, facts },
+      actor: 'harness',
+      onFailure: 'roll-back',
+      approvedPlan: plan.hash,
+      environment: plan.environment,
+      zone: plan.zone,
+      spec,
+      facts,
     },
   };
 }
@@ -86,8 +91,12 @@ export async function destruction({ context }: Laboratory, zone: string, run: st
     workflowId: `harness-destroy-${run}`,
     own: [zone, run],
     input: {
-      ...{ actor: 'harness', onFailure: 'roll-back', approvedPlan: destroyHash(manifest) },
-      ...{ environment: manifest.environment, zone, bucket },
+      actor: 'harness',
+      onFailure: 'roll-back',
+      approvedPlan: destroyHash(manifest),
+      environment: manifest.environment,
+      zone,
+      bucket,
     },
   };
 }

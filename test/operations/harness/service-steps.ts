@@ -54,7 +54,10 @@ export const rollService: ZoneStep = {
     const spec = serviceOf('v2');
     const recorded = ground.recorded[SERVICE];
     const { hash } = planRoll({
-      ...{ zone, service: SERVICE, spec, domain: ground.domain },
+      zone,
+      service: SERVICE,
+      spec,
+      domain: ground.domain,
       running: recorded?.generations ?? [],
       definedAs: recorded?.definition,
       workers: ground.workers,
@@ -85,6 +88,10 @@ async function apply(
   const { bucket } = lab.context.store;
   await withAws(lab.context, (aws) => sendServices(aws, bucket, services));
   return startOn(ground, run, verb, {
-    ...{ bucket, services: servicesText(services).digest, options: OPTIONS, prune: true, approvedPlan: hash },
+    bucket,
+    services: servicesText(services).digest,
+    options: OPTIONS,
+    prune: true,
+    approvedPlan: hash,
   });
 }

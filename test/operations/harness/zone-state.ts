@@ -100,7 +100,9 @@ async function objects(border: Machine): Promise<string[]> {
     const { name, labels = {}, annotations = {}, deletionTimestamp } = metadata;
     const ours = Object.keys(annotations).filter((key) => key.includes('zonewright.dev/'));
     return JSON.stringify({
-      ...{ kind, name: name.replace(/^i-[0-9a-f]+/, '<instance>'), labels: sorted(labels) },
+      kind,
+      name: name.replace(/^i-[0-9a-f]+/, '<instance>'),
+      labels: sorted(labels),
       ...(ours.length === 0 ? {} : { annotations: ours.toSorted() }),
       ...(deletionTimestamp === undefined ? {} : { leaving: true }),
       ...COUNTS[kind]?.(object),

@@ -37,7 +37,9 @@ export const volumeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, Ref> =
 
   async create({ sizeGiB, availabilityZone }, { tags, token, signal: abortSignal }) {
     const command = new CreateVolumeCommand({
-      ...{ Size: sizeGiB, AvailabilityZone: availabilityZone, ClientToken: token },
+      Size: sizeGiB,
+      AvailabilityZone: availabilityZone,
+      ClientToken: token,
       TagSpecifications: tagAtCreation(tags, 'volume'),
     });
     return { id: given((await ec2.send(command, { abortSignal })).VolumeId, 'VolumeId') };

@@ -12,12 +12,10 @@ const input = operationInput.extend({ sizes: z.array(z.number().int()).length(2)
 export const MakeVolumes = (raw: unknown): Promise<readonly string[]> =>
   runOperation(toyRowOf(input), raw, async (operation, { sizes }) => {
     const steps = sizes.map((sizeGiB, n) => ({
-      ...{
-        step: `volume-${n}`,
-        kind: VOLUME,
-        name: `toy-${n}`,
-        summary: `creating a volume of ${sizeGiB} GiB`,
-      },
+      step: `volume-${n}`,
+      kind: VOLUME,
+      name: `toy-${n}`,
+      summary: `creating a volume of ${sizeGiB} GiB`,
       plan: { sizeGiB, availabilityZone: 'us-east-1a' },
       after: n === 0 ? [] : [`volume-${n - 1}`],
     }));

@@ -45,18 +45,17 @@ const FACTS: Omit<InstanceFacts, 'userData' | keyof Instance> = {
   instanceType: 'm6i.large',
   hostname: 'ip-172-16-0-90.ec2.internal',
   privateIp: WORKER,
-  ...{
-    interfaceId: 'eni-0123456789abcdef0',
-    subnetId: 'subnet-0123456789abcdef0',
-    subnetCidr: '172.16.0.0/24',
-  },
-  ...{
-    vpcId: 'vpc-0123456789abcdef0',
-    vpcCidr: '172.16.0.0/23',
-    availabilityZone: `${REGION}a`,
-    region: REGION,
-  },
-  ...{ accountId: '123456789012', securityGroupNames: ['worker'], tags: {}, tagsInMetadata: false },
+  interfaceId: 'eni-0123456789abcdef0',
+  subnetId: 'subnet-0123456789abcdef0',
+  subnetCidr: '172.16.0.0/24',
+  vpcId: 'vpc-0123456789abcdef0',
+  vpcCidr: '172.16.0.0/23',
+  availabilityZone: `${REGION}a`,
+  region: REGION,
+  accountId: '123456789012',
+  securityGroupNames: ['worker'],
+  tags: {},
+  tagsInMetadata: false,
   instanceProfile: { arn: 'arn:aws:iam::123456789012:instance-profile/w', id: 'AIPAEXAMPLE', roleName: 'w' },
 };
 
@@ -108,14 +107,17 @@ export async function openSurroundings(): Promise<Surroundings> {
 function dnsmasq(root: string): ChildProcess {
   const macs = [BUILDER_INSTANCE, WORKER_INSTANCE].map(({ macAddress }) => macAddress).join();
   const options = [
-    ...['--interface=tap0', '--bind-interfaces', '--except-interface=lo'],
+    '--interface=tap0',
+    '--bind-interfaces',
+    '--except-interface=lo',
     `--listen-address=${RESOLVERS.join()}`,
-    ...[
-      `--dhcp-range=${WORKER},static,3600`,
-      `--dhcp-host=${macs},${WORKER}`,
-      '--dhcp-leasefile=/tmp/leases',
-    ],
-    ...[`--dhcp-option=3,${GATEWAY}`, `--dhcp-option=6,${RESOLVERS[0]}`, '--no-resolv', '--user=root'],
+    `--dhcp-range=${WORKER},static,3600`,
+    `--dhcp-host=${macs},${WORKER}`,
+    '--dhcp-leasefile=/tmp/leases',
+    `--dhcp-option=3,${GATEWAY}`,
+    `--dhcp-option=6,${RESOLVERS[0]}`,
+    '--no-resolv',
+    '--user=root',
     `--address=/example.com/${WORLD}`,
   ];
   const args = [root, '/usr/sbin/dnsmasq', '--keep-in-foreground', '--conf-file=/dev/null', ...options];
