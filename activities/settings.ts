@@ -1,9 +1,9 @@
-import type { EffectSettings } from './runtime/handler-types.ts';
+import type { HandlerSettings } from './runtime/handler-types.ts';
 import type { RoleSettings } from './iam/role-handlers.ts';
 import type { StoreSettings } from './store/document-handler.ts';
 import type { Dns } from '../domain/network/dns.ts';
 
-export interface ActivitySettings extends EffectSettings, StoreSettings, RoleSettings {
+export interface ActivitySettings extends HandlerSettings, StoreSettings, RoleSettings {
   /** A request that takes longer has an unknown outcome, milliseconds. */
   readonly requestTimeoutMs: number;
   readonly dns: Dns;

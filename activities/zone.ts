@@ -1,129 +1,141 @@
 import type { ZONE_KINDS } from '../domain/resources/index.ts';
-import { backupActs } from './etcd/backup-mutations.ts';
-import { bootstrapActs } from './zone/bootstrap-mutations.ts';
-import { catchUpActs } from './zone/catch-up-mutations.ts';
-import { clusterMadeActs } from './zone/cluster-resource-mutations.ts';
-import { etcdActs, etcdMemberActs } from './etcd/member-mutations.ts';
-import { initialResourceActs, storedResourceActs } from './zone/initial-resource-mutations.ts';
-import { nodeActs } from './node/drain-mutations.ts';
-import { podActs } from './node/probe-pod-mutations.ts';
-import { restoredActs } from './etcd/restore-mutations.ts';
-import { serviceActs } from './service/service-mutations.ts';
+import { backupMutations } from './etcd/backup-mutations.ts';
+import { bootstrapMutations } from './zone/bootstrap-mutations.ts';
+import { catchUpMutations } from './zone/catch-up-mutations.ts';
+import { clusterMadeMutations } from './zone/cluster-resource-mutations.ts';
+import { etcdMutations, etcdMemberMutations } from './etcd/member-mutations.ts';
+import { initialResourceMutations, storedResourceMutations } from './zone/initial-resource-mutations.ts';
+import { nodeMutations } from './node/drain-mutations.ts';
+import { podMutations } from './node/probe-pod-mutations.ts';
+import { restoredMutations } from './etcd/restore-mutations.ts';
+import { serviceMutations } from './service/service-mutations.ts';
 import { etcdOf } from './cloud/etcd/client.ts';
 import type { Permits } from './cloud/fences.ts';
-import { disruptionBudgetEffect } from './service/disruption-budget-handler.ts';
-import { discoveryMemberEffect, etcdMemberEffect, etcdVoterEffect } from './etcd/member-handlers.ts';
+import { disruptionBudgetHandler } from './service/disruption-budget-handler.ts';
+import { discoveryMemberHandler, etcdMemberHandler, etcdVoterHandler } from './etcd/member-handlers.ts';
 import {
-  nodeAdmissionEffect,
-  nodeCordonEffect,
-  nodeEffect,
-  nodeLabelsEffect,
-  nodeOutOfServiceEffect,
-  nodeWithdrawalEffect,
+  nodeAdmissionHandler,
+  nodeCordonHandler,
+  nodeHandler,
+  nodeLabelsHandler,
+  nodeOutOfServiceHandler,
+  nodeWithdrawalHandler,
 } from './node/node-handlers.ts';
-import { serviceDefinitionEffect, servicePlacementEffect } from './service/definition-handlers.ts';
+import { serviceDefinitionHandler, servicePlacementHandler } from './service/definition-handlers.ts';
 import {
-  serviceGenerationEffect,
-  serviceGrowthEffect,
-  serviceShrinkEffect,
-  serviceWithdrawalEffect,
+  serviceGenerationHandler,
+  serviceGrowthHandler,
+  serviceShrinkHandler,
+  serviceWithdrawalHandler,
 } from './service/rollout-handlers.ts';
-import { acting, looking } from './runtime/wrappers.ts';
+import { asMutations, asQueries } from './runtime/wrappers.ts';
 import { eager } from './runtime/polling.ts';
-import type { Effects, EffectSettings } from './runtime/handler-types.ts';
+import type { ResourceHandlers, HandlerSettings } from './runtime/handler-types.ts';
 import { activitiesOf } from './runtime/handler-activities.ts';
-import { clusterMadeLooks } from './zone/cluster-resource-queries.ts';
-import { discoveryLooks } from './service/discovery-queries.ts';
-import { etcdMemberLooks } from './etcd/member-queries.ts';
-import { healthLooks } from './zone/health-queries.ts';
-import { objectLooks, storedResourceLooks } from './zone/initial-resource-queries.ts';
-import { kubernetesLooks } from './node/control-plane-queries.ts';
-import { nodeLooks } from './node/node-queries.ts';
-import { serviceLooks } from './service/service-queries.ts';
+import { clusterMadeQueries } from './zone/cluster-resource-queries.ts';
+import { discoveryQueries } from './service/discovery-queries.ts';
+import { etcdMemberQueries } from './etcd/member-queries.ts';
+import { healthQueries } from './zone/health-queries.ts';
+import { objectQueries, storedResourceQueries } from './zone/initial-resource-queries.ts';
+import { kubernetesQueries } from './node/control-plane-queries.ts';
+import { nodeQueries } from './node/node-queries.ts';
+import { serviceQueries } from './service/service-queries.ts';
 import type { GateAccess, ServicesAccess } from './service/access.ts';
 import { lookingOn } from './service/watch-changes.ts';
 import type { ZoneAccess } from './zone-access.ts';
 
 /** Kinds that only a machine of the zone can make. Apart from the others: their libraries take 40 MB of a worker. */
-export type ZoneEffects = Pick<Effects, (typeof ZONE_KINDS)[number]>;
+export type ZoneHandlers = Pick<ResourceHandlers, (typeof ZONE_KINDS)[number]>;
 
-export const createZoneEffects = (
+export const createZoneHandlers = (
   { kubernetes, etcd, discovery }: ZoneAccess,
-  settings: Pick<EffectSettings, 'pollMs'>,
-): ZoneEffects => {
+  settings: Pick<HandlerSettings, 'pollMs'>,
+): ZoneHandlers => {
   const clusters = etcdOf({ kubernetes: etcd, discovery });
   return {
-    'discovery-member': discoveryMemberEffect(discovery),
-    node: nodeEffect(kubernetes, settings),
-    'node-admission': nodeAdmissionEffect(kubernetes, settings),
-    'node-cordon': nodeCordonEffect(kubernetes, settings),
-    'node-labels': nodeLabelsEffect(kubernetes, settings),
-    'node-withdrawal': nodeWithdrawalEffect(kubernetes),
-    'node-out-of-service': nodeOutOfServiceEffect(kubernetes, settings),
-    'etcd-member': etcdMemberEffect(clusters),
-    'etcd-voter': etcdVoterEffect(clusters, settings),
-    ...createServiceEffects({ kubernetes, discovery }, settings),
+    'discovery-member': discoveryMemberHandler(discovery),
+    node: nodeHandler(kubernetes, settings),
+    'node-admission': nodeAdmissionHandler(kubernetes, settings),
+    'node-cordon': nodeCordonHandler(kubernetes, settings),
+    'node-labels': nodeLabelsHandler(kubernetes, settings),
+    'node-withdrawal': nodeWithdrawalHandler(kubernetes),
+    'node-out-of-service': nodeOutOfServiceHandler(kubernetes, settings),
+    'etcd-member': etcdMemberHandler(clusters),
+    'etcd-voter': etcdVoterHandler(clusters, settings),
+    ...createServiceHandlers({ kubernetes, discovery }, settings),
   };
 };
 
 /** What the worker of a zone hosts. */
 export const createZoneActivities = (
   access: ZoneAccess,
-  settings: EffectSettings & { readonly permits: Permits },
+  settings: HandlerSettings & { readonly permits: Permits },
 ) => {
-  const effects = createZoneEffects(access, settings);
+  const effects = createZoneHandlers(access, settings);
   const all = {
     ...activitiesOf(effects, settings),
-    ...acting({ ...createZoneActs(access), ...catchUpActs(effects, settings) }, settings.permits),
-    ...looking({ ...createZoneLooks(access), ...storedResourceLooks(access.kubernetes, access.backups.s3) }),
+    ...asMutations(
+      { ...createZoneMutations(access), ...catchUpMutations(effects, settings) },
+      settings.permits,
+    ),
+    ...asQueries({
+      ...createZoneQueries(access),
+      ...storedResourceQueries(access.kubernetes, access.backups.s3),
+    }),
   };
   return { ...all, 'node.ready': eager(all['node.ready']), 'pod.answers': eager(all['pod.answers']) };
 };
 
 /** Acts on what runs in a zone, which its own worker does. */
-export const createZoneActs = ({ kubernetes, etcd, discovery, backups, resourceSecrets }: ZoneAccess) => ({
-  ...backupActs(etcd, backups),
-  ...bootstrapActs(kubernetes),
-  ...clusterMadeActs(kubernetes),
-  ...etcdActs(etcd),
-  ...etcdMemberActs(etcdOf({ kubernetes: etcd, discovery })),
-  ...initialResourceActs(kubernetes),
-  ...nodeActs({ kubernetes, discovery }),
-  ...podActs(kubernetes),
-  ...restoredActs(etcd),
-  ...serviceActs({ kubernetes, discovery }),
-  ...storedResourceActs(kubernetes, backups.s3, resourceSecrets),
+export const createZoneMutations = ({
+  kubernetes,
+  etcd,
+  discovery,
+  backups,
+  resourceSecrets,
+}: ZoneAccess) => ({
+  ...backupMutations(etcd, backups),
+  ...bootstrapMutations(kubernetes),
+  ...clusterMadeMutations(kubernetes),
+  ...etcdMutations(etcd),
+  ...etcdMemberMutations(etcdOf({ kubernetes: etcd, discovery })),
+  ...initialResourceMutations(kubernetes),
+  ...nodeMutations({ kubernetes, discovery }),
+  ...podMutations(kubernetes),
+  ...restoredMutations(etcd),
+  ...serviceMutations({ kubernetes, discovery }),
+  ...storedResourceMutations(kubernetes, backups.s3, resourceSecrets),
 });
 
 /** Looks that dial machines of a zone, and so run on its own worker. */
-export function createZoneLooks({
+export function createZoneQueries({
   kubernetes,
   etcd,
   discovery,
   gateSecret,
 }: Omit<ZoneAccess, 'backups'> & GateAccess) {
   const gates = {
-    ...discoveryLooks(discovery),
-    ...etcdMemberLooks(etcdOf({ kubernetes: etcd, discovery })),
-    ...kubernetesLooks(kubernetes),
+    ...discoveryQueries(discovery),
+    ...etcdMemberQueries(etcdOf({ kubernetes: etcd, discovery })),
+    ...kubernetesQueries(kubernetes),
   };
   return {
     ...gates,
-    ...clusterMadeLooks(kubernetes),
-    ...healthLooks(kubernetes, gates),
-    ...objectLooks(kubernetes),
-    ...nodeLooks(kubernetes),
-    ...serviceLooks({ kubernetes, discovery, gateSecret }),
+    ...clusterMadeQueries(kubernetes),
+    ...healthQueries(kubernetes, gates),
+    ...objectQueries(kubernetes),
+    ...nodeQueries(kubernetes),
+    ...serviceQueries({ kubernetes, discovery, gateSecret }),
   };
 }
 
 /** What a service consists of, as the worker of its zone makes and unmakes it. */
-export const createServiceEffects = (access: ServicesAccess, settings: Pick<EffectSettings, 'pollMs'>) => ({
-  'disruption-budget': disruptionBudgetEffect(access),
-  'service-placement': servicePlacementEffect(access.kubernetes),
-  'service-definition': serviceDefinitionEffect(access),
-  'service-generation': lookingOn(access, serviceGenerationEffect(access, settings)),
-  'service-growth': lookingOn(access, serviceGrowthEffect(access, settings)),
-  'service-withdrawal': lookingOn(access, serviceWithdrawalEffect(access, settings)),
-  'service-shrink': lookingOn(access, serviceShrinkEffect(access, settings)),
+export const createServiceHandlers = (access: ServicesAccess, settings: Pick<HandlerSettings, 'pollMs'>) => ({
+  'disruption-budget': disruptionBudgetHandler(access),
+  'service-placement': servicePlacementHandler(access.kubernetes),
+  'service-definition': serviceDefinitionHandler(access),
+  'service-generation': lookingOn(access, serviceGenerationHandler(access, settings)),
+  'service-growth': lookingOn(access, serviceGrowthHandler(access, settings)),
+  'service-withdrawal': lookingOn(access, serviceWithdrawalHandler(access, settings)),
+  'service-shrink': lookingOn(access, serviceShrinkHandler(access, settings)),
 });

@@ -10,7 +10,7 @@ import type { InputOf } from './operations.ts';
 import { outlineOf, planApply } from './services/plan/apply.ts';
 import { changeRequest, mustChange } from './services/plan/change.ts';
 import { planWithPrintedOptions } from './services/spec/deprecated.ts';
-import type { ServicesGround } from './services/plan/zone-state.ts';
+import type { ZoneState } from './services/plan/zone-state.ts';
 import type { Running } from './services/state/record.ts';
 import type { ServicesSpec } from './services/spec/spec.ts';
 import { planJoin } from './zone/operations/join.ts';
@@ -49,7 +49,7 @@ export interface PlanSources {
   /** With revisions that the zone's etcd is known to have had. */
   readonly backup: (zone: string, backup: string) => Promise<Backup & { readonly seen: readonly string[] }>;
   /** What a zone has, and the services that lie under a hash. */
-  readonly ground: (zone: string) => Promise<ServicesGround>;
+  readonly ground: (zone: string) => Promise<ZoneState>;
   readonly services: (digest: string) => Promise<ServicesSpec>;
   /** Record sets of a hosted zone. */
   readonly recordSets: (hostedZoneId: string) => Promise<readonly RecordSetSeen[]>;

@@ -1,6 +1,6 @@
 import { canonicalJson, sha256Hex } from './hash.ts';
 import { planApply } from './services/plan/apply.ts';
-import { groundOf, specsOf, type ServicesGround } from './services/plan/zone-state.ts';
+import { zoneStateOf, specsOf, type ZoneState } from './services/plan/zone-state.ts';
 import { rollOptionsSchema } from './services/plan/roll.ts';
 import type { ServicesSpec } from './services/spec/spec.ts';
 import { ZonewrightError } from './errors.ts';
@@ -46,9 +46,9 @@ export interface UpgradePlan {
 }
 
 /** What a plan is made from besides what is asked for. */
-export interface UpgradeGround {
+export interface UpgradeState {
   readonly manifest: ZoneManifest;
-  readonly ground: Pick<ServicesGround, 'recorded'>;
+  readonly ground: Pick<ZoneState, 'recorded'>;
   /** Record sets of the environment's hosted zone; none where that is in another account. */
   readonly sets: readonly RecordSetSeen[];
 }
@@ -60,7 +60,7 @@ export interface UpgradeGround {
  *   the new one could not run a service
  */
 export function planUpgrade(
-  { manifest, ground, sets }: UpgradeGround,
+  { manifest, ground, sets }: UpgradeState,
   { spec, facts, names, soakMs }: UpgradeRequest,
   userDataOf: UserDataOf,
 ): UpgradePlan {
@@ -110,7 +110,10 @@ function mustRun(plan: ZonePlan, spec: ZoneSpec, facts: ZoneFacts, services: Ser
     };
     return { step: step.step, kind: step.kind, owner, plan: step.plan, ref: { id: step.step } };
   });
-  const ground = groundOf({ ...newManifest(plan, spec, new Date(0).toISOString(), facts), made }, undefined);
+  const ground = zoneStateOf(
+    { ...newManifest(plan, spec, new Date(0).toISOString(), facts), made },
+    undefined,
+  );
   planApply({ ground, services, running: {}, options: rollOptionsSchema.parse({}), prune: false });
 }
 

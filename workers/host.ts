@@ -3,9 +3,9 @@ import { createActivities, createPkiActivities, createTemporalActivities } from 
 import { connect, type Clients } from '../activities/cloud/aws/clients.ts';
 import { FRESH_MS, LONGEST_REQUEST_MS } from '../activities/cloud/fences.ts';
 import { requestMetrics, type RequestListener } from '../activities/cloud/aws/request-metrics.ts';
-import { accessActs } from '../activities/pki/access-mutations.ts';
-import { admissionActs } from '../activities/lock/admission-mutations.ts';
-import { keeperActs } from '../activities/lock/lock-mutations.ts';
+import { accessMutations } from '../activities/pki/access-mutations.ts';
+import { admissionMutations } from '../activities/lock/admission-mutations.ts';
+import { keeperMutations } from '../activities/lock/lock-mutations.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { DnsLookup } from '../connections/dns-lookup.ts';
 import { connectionOf } from '../connections/roles.ts';
@@ -76,10 +76,13 @@ async function activitiesOf(
   const quietMs = FRESH_MS + Math.max(settings.longestRequestMs, settings.requestTimeoutMs);
   const stored = { ...settings, quietMs, bucket: store.bucket };
   if (host === 'pki')
-    return { ...createPkiActivities(clients, stored), ...accessActs(clients, { ...stored, people }) };
+    return { ...createPkiActivities(clients, stored), ...accessMutations(clients, { ...stored, people }) };
   const temporal = await connectTemporal(context);
   if (host === 'keeper')
-    return { ...keeperActs(clients, temporal, stored), ...admissionActs(clients, temporal, stored) };
+    return {
+      ...keeperMutations(clients, temporal, stored),
+      ...admissionMutations(clients, temporal, stored),
+    };
   return {
     ...createActivities(clients, {
       ...stored,

@@ -49,7 +49,7 @@ export interface NamesCheck {
 const DELAY_MS = 10_000;
 
 /** What the world sees of our names: asked of DNS, since an API says only what was written. */
-export const dnsLooks = ({ dns, pollMs }: Pick<ActivitySettings, 'dns' | 'pollMs'>) => ({
+export const dnsQueries = ({ dns, pollMs }: Pick<ActivitySettings, 'dns' | 'pollMs'>) => ({
   /** Waits until the parent's own name servers delegate the domain to exactly these; says which records to add. */
   'dns.delegated': asActivity('check delegation', async (check: DelegationCheck) => {
     const signal = Context.current().cancellationSignal;
@@ -110,7 +110,7 @@ export interface NamesWanted {
   readonly names: readonly string[];
 }
 
-export const stillLedLooks = (
+export const stillLedQueries = (
   { s3, route53 }: Pick<Clients, 's3' | 'route53'>,
   { dns }: Pick<ActivitySettings, 'dns'>,
 ) => ({

@@ -13,7 +13,7 @@ export type EnvironmentNote = Pick<EnvironmentRecord, 'promoted' | 'shares' | 'p
   readonly operation: string;
 };
 
-export const environmentActs = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const environmentMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
   /**
    * Writes where the names lead, or may lead while they are moved. Of two promotions the second is refused while the first
    * still holds its zone; one that was terminated holds nothing.

@@ -22,7 +22,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
 import { deleteAllRecords } from '../cloud/aws/record-sets.ts';
 import { differences, given, inScope, leftoverOf } from '../cloud/aws/tags.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Ref = RefOf<'hosted-zone'>;
 
@@ -30,7 +30,9 @@ type Ref = RefOf<'hosted-zone'>;
  * Zones of one name may be many; ours is the one whose caller reference is the step's token. Route 53 takes no tags at
  * creation, so the comment names the owner, too: sweeps read it.
  */
-export function hostedZoneEffect({ route53 }: Pick<Clients, 'route53'>): Effect<PlanOf<'hosted-zone'>, Ref> {
+export function hostedZoneHandler({
+  route53,
+}: Pick<Clients, 'route53'>): ResourceHandler<PlanOf<'hosted-zone'>, Ref> {
   const details = async (Id: string, signal: AbortSignal) =>
     orAbsent(route53.send(new GetHostedZoneCommand({ Id }), { abortSignal: signal }));
   return {
@@ -142,9 +144,9 @@ export async function tagHostedZone(
 }
 
 /** The one of the account, whoever made it. */
-export const delegationSetEffect = ({
+export const delegationSetHandler = ({
   route53,
-}: Pick<Clients, 'route53'>): Effect<PlanOf<'delegation-set'>, RefOf<'delegation-set'>> => ({
+}: Pick<Clients, 'route53'>): ResourceHandler<PlanOf<'delegation-set'>, RefOf<'delegation-set'>> => ({
   shared: true,
 
   async describe(plan, { signal }) {

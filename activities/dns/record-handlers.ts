@@ -25,13 +25,13 @@ import {
 } from '../cloud/aws/record-sets.ts';
 import { differences, given, inScope, lacking, leftoverOf, tagList, tagsOf } from '../cloud/aws/tags.ts';
 import { surveyed } from '../runtime/handler-context.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'dns-records'>;
 type Ref = RefOf<'dns-records'>;
 
 /** Records bear no tags: the zone with name and type is their natural name, and their values say whose they are. */
-export function dnsRecordsEffect({ route53 }: Pick<Clients, 'route53'>): Effect<Plan, Ref> {
+export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): ResourceHandler<Plan, Ref> {
   const change = async (
     plan: Plan,
     Action: 'CREATE' | 'UPSERT',
@@ -146,9 +146,9 @@ type RefInEnvironmentNames = RefOf<'environment-names'>;
  * Names have one place to lead to, so what stands there says whether it is done. Route 53 carries a batch out whole or
  * not at all, and deletes only what is exactly as it is told: who moved the names meanwhile is not written over.
  */
-export function environmentNamesEffect({
+export function environmentNamesHandler({
   route53,
-}: Pick<Clients, 'route53'>): Effect<PlanInEnvironmentNames, RefInEnvironmentNames> {
+}: Pick<Clients, 'route53'>): ResourceHandler<PlanInEnvironmentNames, RefInEnvironmentNames> {
   const standing = async ({ hostedZoneId, records, before }: PlanInEnvironmentNames, signal: AbortSignal) => {
     const keys = [...records, ...before].map(({ name, type }) => recordKey(name, type));
     const sets = (await orAbsent(recordSetsOf(route53, hostedZoneId, signal))) ?? [];
@@ -218,9 +218,9 @@ type PlanInHealthCheck = PlanOf<'health-check'>;
 const LOOKS = { RequestInterval: 10, FailureThreshold: 3 } as const;
 
 /** Ours is the one whose caller reference is the step's token: asked for again with it, Route 53 answers the same. */
-export function healthCheckEffect({
+export function healthCheckHandler({
   route53,
-}: Pick<Clients, 'route53'>): Effect<PlanInHealthCheck, RefOf<'health-check'>> {
+}: Pick<Clients, 'route53'>): ResourceHandler<PlanInHealthCheck, RefOf<'health-check'>> {
   const all = (signal: AbortSignal) =>
     everything(
       paginateListHealthChecks({ client: route53 }, {}, { abortSignal: signal }),

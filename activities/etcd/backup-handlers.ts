@@ -22,17 +22,17 @@ import {
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
 import { differences, leftoverOf } from '../cloud/aws/tags.ts';
 import { abortUploads } from '../cloud/store/upload.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 
 /**
  * Its claim is the first thing in the folder and says whose it is; what else comes to lie there is written by the
  * zone's own worker, which may not delete.
  */
-export const etcdBackupEffect = (
+export const etcdBackupHandler = (
   { s3 }: Pick<Clients, 's3'>,
   { bucket: store }: StoreSettings,
-): Effect<PlanOf<'etcd-backup'>, RefOf<'etcd-backup'>> => ({
+): ResourceHandler<PlanOf<'etcd-backup'>, RefOf<'etcd-backup'>> => ({
   async describe({ bucket, folder, claim }, { owner, signal }) {
     const object = await readObject(s3, { bucket, key: backupKeys(folder).claim }, signal);
     if (!object) return [];
@@ -98,11 +98,11 @@ const keyOf = ({ roleId, instanceId, storePrefix }: Plan): string =>
  * S3 copies by itself. What it copies in one call it hashes, and that must be what was proven; of a larger one it has no hash of
  * the whole, and the machine, which looks at that before it restores anything, is the first to know.
  */
-export const snapshotCopyEffect = (
+export const snapshotCopyHandler = (
   { s3 }: Pick<Clients, 's3'>,
   { bucket: store }: StoreSettings,
   partBytes = COPY_PART_BYTES,
-): Effect<Plan, RefOf<'snapshot-copy'>> => ({
+): ResourceHandler<Plan, RefOf<'snapshot-copy'>> => ({
   async describe(plan, { owner, signal }) {
     const Key = keyOf(plan);
     const command = new HeadObjectCommand({ Bucket: plan.bucket, Key, ChecksumMode: 'ENABLED' });

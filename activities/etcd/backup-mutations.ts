@@ -40,7 +40,7 @@ export interface ProveInput extends SnapshotInput {
   readonly operation: string;
 }
 
-export const backupActs = (etcd: EtcdAccess, { s3, scratch }: BackupAccess) => ({
+export const backupMutations = (etcd: EtcdAccess, { s3, scratch }: BackupAccess) => ({
   /**
    * Streams a snapshot into the folder and says what is true of it. An attempt that died starts over under another key;
    * `backup.settle` writes down which counts, and removes what the others left.

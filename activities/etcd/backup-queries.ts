@@ -4,7 +4,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 /** What is known of backups; none of it needs a machine of the zone. */
-export const backupsLooks = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const backupsQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
   'backup.describe': asActivity('look at the backup', (name: BackupName) =>
     describeBackup(s3, name, Context.current().cancellationSignal),
   ),

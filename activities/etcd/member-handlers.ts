@@ -23,7 +23,7 @@ import {
 import type { EtcdAccess, EtcdOf } from '../cloud/etcd/client.ts';
 import type { Found } from '../cloud/aws/found.ts';
 import { differences } from '../cloud/aws/tags.ts';
-import type { Effect, EffectSettings } from '../runtime/handler-types.ts';
+import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'etcd-member'>;
 type Ref = RefOf<'etcd-member'>;
@@ -33,7 +33,7 @@ const ownerKey = (name: string): string => `/zonewright/members/${name}`;
 const ownerSchema = z.object({ operation: z.string() });
 
 /** A learner is a place that its machine, started afterwards, takes: nothing of the old members waits for it. */
-export const etcdMemberEffect = (etcdOf: EtcdOf): Effect<Plan, Ref> => ({
+export const etcdMemberHandler = (etcdOf: EtcdOf): ResourceHandler<Plan, Ref> => ({
   describe: (plan, { owner }) => describeMember(etcdOf(plan.cluster), plan, owner),
 
   async create(plan, { owner, signal }) {
@@ -108,10 +108,10 @@ export const forgetMember = (access: EtcdAccess, member: MemberOf, signal: Abort
 type PlanInEtcdVoter = PlanOf<'etcd-voter'>;
 
 /** Promotes a learner once it has caught up; etcd itself refuses before. Taking the vote back takes the member out. */
-export const etcdVoterEffect = (
+export const etcdVoterHandler = (
   etcdOf: EtcdOf,
-  { pollMs }: Pick<EffectSettings, 'pollMs'>,
-): Effect<PlanInEtcdVoter, RefOf<'etcd-voter'>> => ({
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
+): ResourceHandler<PlanInEtcdVoter, RefOf<'etcd-voter'>> => ({
   async describe(plan, { owner }) {
     const found = await describeMember(etcdOf(plan.cluster), plan, owner);
     return found.filter(({ isLearner }) => !isLearner);
@@ -148,9 +148,9 @@ type PlanInDiscoveryMember = PlanOf<'discovery-member'>;
  * The key that makes a machine a member, and the users of its agents. Repeats find the key by the instance's id, which
  * is in its name, and make the users that are missing.
  */
-export function discoveryMemberEffect(
+export function discoveryMemberHandler(
   access: EtcdAccess,
-): Effect<PlanInDiscoveryMember, RefOf<'discovery-member'>> {
+): ResourceHandler<PlanInDiscoveryMember, RefOf<'discovery-member'>> {
   return {
     async describe(plan) {
       const { key, value } = memberOf(plan);

@@ -16,7 +16,7 @@ export interface EtcdHealth {
   readonly members: readonly { readonly id: string; readonly name: string; readonly isLearner: boolean }[];
 }
 
-export const etcdActs = (access: EtcdAccess) => ({
+export const etcdMutations = (access: EtcdAccess) => ({
   /** Waits until etcd takes a write and gives it back, all members have started, and there is no alarm. */
   'etcd.health': asActivity(
     'check etcd',
@@ -56,7 +56,7 @@ async function health(client: Etcd3, expected: number | undefined): Promise<Etcd
   };
 }
 
-export const etcdMemberActs = (of: EtcdOf) => ({
+export const etcdMemberMutations = (of: EtcdOf) => ({
   /** Removes a member, however it came in; projected once more right before. Succeeds when it is gone. */
   'etcd.remove': asActivity('remove an etcd member', (member: MemberOf) =>
     forgetMember(of(member.cluster), member, Context.current().cancellationSignal),

@@ -7,7 +7,7 @@ import { asActivity } from '../runtime/failures.ts';
 
 const signalOf = () => Context.current().cancellationSignal;
 
-export const etcdMemberLooks = (of: EtcdOf) => ({
+export const etcdMemberQueries = (of: EtcdOf) => ({
   /** Waits until etcd can be read, alarms or not: what can be read can be backed up. */
   'etcd.answers': asActivity('read etcd', () =>
     lendEtcd(of('kubernetes'), async (client) => {

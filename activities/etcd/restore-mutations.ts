@@ -26,7 +26,7 @@ export interface Marked {
   readonly revision: string;
 }
 
-export const restoredActs = (access: EtcdAccess) => ({
+export const restoredMutations = (access: EtcdAccess) => ({
   /**
    * Writes what the restored etcd must not hold, once, and answers the revision at which it did. One that has an alarm
    * takes nothing: it stays without a mark.

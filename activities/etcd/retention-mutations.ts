@@ -17,7 +17,7 @@ interface BackupFolder {
 }
 
 /** What is written down of backups and taken away, by workers that no zone has: who steals a border changes no backup. */
-export const backupsActs = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const backupsMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
   /** Says which of the attempts counts, and removes what the others left: begun uploads, and objects that nobody names. */
   'backup.settle': asActivity(
     'write down the backup',

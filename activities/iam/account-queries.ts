@@ -7,7 +7,7 @@ import { asActivity } from '../runtime/failures.ts';
 /** Of activities that need to be told nothing. */
 export type NoInput = Readonly<Record<string, never>>;
 
-export const accountLooks = ({ sts }: Pick<Clients, 'sts'>) => ({
+export const accountQueries = ({ sts }: Pick<Clients, 'sts'>) => ({
   'account.identity': asActivity('find out whose credentials these are', async (_input: NoInput) => {
     const abortSignal = Context.current().cancellationSignal;
     const answer = await sts.send(new GetCallerIdentityCommand({}), { abortSignal });

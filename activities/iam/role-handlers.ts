@@ -25,7 +25,7 @@ import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { orAbsent, unlessGone, unlessNowhere } from '../cloud/aws/errors.ts';
 import { foundByTags, given, inScope, lacking, leftoverOf, tagList, tagsOf } from '../cloud/aws/tags.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'role'>;
 
@@ -46,10 +46,10 @@ export interface RoleSettings {
 }
 
 /** Its policy is put by `complete`; a role with another policy is not ours. */
-export function roleEffect(
+export function roleHandler(
   { iam }: Pick<Clients, 'iam'>,
   { permissionsBoundary: PermissionsBoundary }: RoleSettings = {},
-): Effect<Plan, RefOf<'role'>> {
+): ResourceHandler<Plan, RefOf<'role'>> {
   const roleNow = async (RoleName: string, signal: AbortSignal): Promise<Role | undefined> =>
     (await orAbsent(iam.send(new GetRoleCommand({ RoleName }), { abortSignal: signal })))?.Role;
   const policyNow = async (RoleName: string, signal: AbortSignal): Promise<unknown> => {
@@ -142,9 +142,9 @@ const refOf = (role: Role) => ({
 });
 
 /** Its role is added by `complete`; a profile that holds another is not ours. */
-export function instanceProfileEffect({
+export function instanceProfileHandler({
   iam,
-}: Pick<Clients, 'iam'>): Effect<PlanOf<'instance-profile'>, RefOf<'instance-profile'>> {
+}: Pick<Clients, 'iam'>): ResourceHandler<PlanOf<'instance-profile'>, RefOf<'instance-profile'>> {
   const get = async (InstanceProfileName: string, signal: AbortSignal) => {
     const command = new GetInstanceProfileCommand({ InstanceProfileName });
     return (await orAbsent(iam.send(command, { abortSignal: signal })))?.InstanceProfile;

@@ -18,7 +18,7 @@ export interface BakeSaid {
   readonly consoleKey: string;
 }
 
-export const bakeActs = (clients: Pick<Clients, 'ec2' | 's3'>) => ({
+export const bakeMutations = (clients: Pick<Clients, 'ec2' | 's3'>) => ({
   /** What a machine that has powered itself off says of its work. One that says no, or nothing, has failed. */
   'bake.result': asActivity('read the result', async (said: BakeSaid): Promise<BootTestResult> => {
     const { bucket, key, instanceId, consoleKey } = said;

@@ -32,7 +32,7 @@ import {
   tagAtCreation,
   tagsOf,
 } from '../cloud/aws/tags.ts';
-import type { Effect, EffectContext } from '../runtime/handler-types.ts';
+import type { ResourceHandler, HandlerContext } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'image'>;
 type Ref = RefOf<'image'>;
@@ -44,7 +44,7 @@ const SOURCE_TAG = `${TAG_PREFIX}source-instance`;
  * The name of an image is unique, so an image of that name with other tags is found, too. Its snapshots bear the same
  * tags and outlive a deregistration, so they are looked for by themselves.
  */
-export const imageEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, Ref> => ({
+export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal }) {
     const byName = [{ Name: 'name', Values: [plan.imageName] }];
     const lists = await Promise.all(
@@ -117,7 +117,7 @@ export const imageEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, Ref> =>
   },
 });
 
-const imageTags = (plan: Plan, { tags }: EffectContext) => ({
+const imageTags = (plan: Plan, { tags }: HandlerContext) => ({
   ...plan.lineage,
   ...tags,
   [SOURCE_TAG]: plan.instanceId,
@@ -152,9 +152,9 @@ const refOf = (image: Image): Ref => ({
 });
 
 /** An image has one tag of a key, so the image is the natural name. */
-export const imageVerificationEffect = ({
+export const imageVerificationHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<PlanOf<'image-verification'>, RefOf<'image-verification'>> => ({
+}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'image-verification'>, RefOf<'image-verification'>> => ({
   async describe(plan, { signal }) {
     const command = new DescribeImagesCommand({ ImageIds: [plan.imageId] });
     const image = (await orAbsent(ec2.send(command, { abortSignal: signal })))?.Images?.[0];

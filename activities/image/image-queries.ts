@@ -6,7 +6,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { given } from '../cloud/aws/tags.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-export const imageLooks = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
+export const imageQueries = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
   /** The newest image of this account that was verified with this digest, `undefined` when there is none. */
   'image.find': asActivity('look for a verified image', async ({ digest }: { readonly digest: string }) => {
     const wanted = {

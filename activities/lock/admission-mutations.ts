@@ -20,7 +20,7 @@ import { formerTimes } from './temporal-namespace.ts';
 const LINE_LOOK_POLLS = 10;
 
 /** What operations tell the keeper of a zone. */
-export const admissionActs = (
+export const admissionMutations = (
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   { pollMs, bucket }: { readonly pollMs: number; readonly bucket: string },

@@ -34,7 +34,7 @@ const HOLDER_LOOK_POLLS = 10;
 const ENDING = { everyMs: 100, looks: 20 };
 
 /** What a zone's keeper works with. Who holds a zone lies in the zone store only. */
-export const keeperActs = (
+export const keeperMutations = (
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   { bucket, pollMs, quietMs }: Settings,

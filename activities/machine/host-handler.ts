@@ -7,14 +7,14 @@ import { attemptOfObject, emptyFolders, ownsObject, putObject, readObject } from
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
 import { leftoverOf } from '../cloud/aws/tags.ts';
 import { temporalNow } from '../runtime/clock.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 
 /** Borders do for a host what its invitation allows, and nothing once that is gone. */
-export const hostEffect = (
+export const hostHandler = (
   { s3 }: Pick<Clients, 's3'>,
   { bucket }: StoreSettings,
-): Effect<PlanOf<'host'>, RefOf<'host'>> => ({
+): ResourceHandler<PlanOf<'host'>, RefOf<'host'>> => ({
   async describe({ zone, id, address }, { owner, signal }) {
     const object = await readObject(s3, { bucket, key: hostKeys(zone, id).invitation }, signal);
     if (object === undefined) return [];

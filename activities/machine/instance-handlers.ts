@@ -27,7 +27,7 @@ import { given, tagAtCreation } from '../cloud/aws/tags.ts';
 import { attachVolume, qualitiesOf, volumesOf } from '../cloud/aws/volumes.ts';
 import { byTags } from '../runtime/by-tags.ts';
 import { withinAttempt } from '../runtime/polling.ts';
-import type { Effect, EffectContext } from '../runtime/handler-types.ts';
+import type { ResourceHandler, HandlerContext } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'instance'>;
 
@@ -37,7 +37,10 @@ const THERE: Filter = {
   Values: ['pending', 'running', 'stopping', 'stopped', 'shutting-down'],
 };
 
-export function instanceEffect({ ec2, s3 }: Pick<Clients, 'ec2' | 's3'>): Effect<Plan, RefOf<'instance'>> {
+export function instanceHandler({
+  ec2,
+  s3,
+}: Pick<Clients, 'ec2' | 's3'>): ResourceHandler<Plan, RefOf<'instance'>> {
   const list = async (request: DescribeInstancesCommandInput, signal: AbortSignal) => {
     const pages = paginateDescribeInstances({ client: ec2 }, request, { abortSignal: signal });
     const reservations = await orAbsent(everything(pages, (page) => page.Reservations));
@@ -108,7 +111,7 @@ const hasRun = (plan: Plan, instance: Instance): boolean =>
   ['stopping', 'stopped'].includes(instance.State?.Name ?? '') &&
   instance.StateReason?.Code === 'Client.InstanceInitiatedShutdown';
 
-const runRequest = (plan: Plan, userData: string, { tags, token }: EffectContext) => ({
+const runRequest = (plan: Plan, userData: string, { tags, token }: HandlerContext) => ({
   ImageId: plan.imageId,
   InstanceType: plan.instanceType as never,
   ...(plan.tenancy && { Placement: { Tenancy: plan.tenancy } }),
@@ -173,9 +176,9 @@ const HALTED = new Set(['stopping', 'stopped']);
 const GONE = new Set(['shutting-down', 'terminated']);
 
 /** The plan names the very instance; who let it halt is not written to it. Undone by starting it again. */
-export const instanceHaltEffect = ({
+export const instanceHaltHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<PlanOf<'instance-halt'>, RefOf<'instance-halt'>> => ({
+}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'instance-halt'>, RefOf<'instance-halt'>> => ({
   async describe({ instanceId }, { signal }) {
     const state = await stateOf(ec2, instanceId, signal);
     return HALTED.has(state) ? [{ ref: { id: instanceId }, owned: true, attempt: 0, mismatch: [] }] : [];
@@ -216,9 +219,9 @@ async function stateOf(ec2: EC2Client, instanceId: string, signal: AbortSignal):
 
 type PlanInDataVolume = PlanOf<'data-volume'>;
 
-export function dataVolumeEffect({
+export function dataVolumeHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<PlanInDataVolume, RefOf<'data-volume'>> {
+}: Pick<Clients, 'ec2'>): ResourceHandler<PlanInDataVolume, RefOf<'data-volume'>> {
   const list = async (request: DescribeVolumesCommandInput, signal: AbortSignal) => {
     const pages = paginateDescribeVolumes({ client: ec2 }, request, { abortSignal: signal });
     return (await orAbsent(everything(pages, (page) => page.Volumes))) ?? [];

@@ -3,7 +3,7 @@ import { Context } from '@temporalio/activity';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-export const instanceActs = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
+export const instanceMutations = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
   /** Switches off a machine that would not hear a request to halt. */
   'instance.switch-off': asActivity(
     'switch off instance',

@@ -21,7 +21,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { orAbsent } from '../cloud/aws/errors.ts';
 import { readWatch } from '../cloud/store/schedules.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
-import type { EffectSettings } from '../runtime/handler-types.ts';
+import type { HandlerSettings } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export interface MachinesWatched {
@@ -41,9 +41,9 @@ const LOOK_POLLS = 10;
 const BEAT_MS = 80_000;
 const UP: readonly unknown[] = ['pending', 'running'];
 
-export const machineLooks = (
+export const machineQueries = (
   { s3, ec2 }: Pick<Clients, 's3' | 'ec2'>,
-  { pollMs }: Pick<EffectSettings, 'pollMs'>,
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ) => {
   const look = async ({ bucket, zone }: MachinesWatched, abortSignal: AbortSignal): Promise<MachinesSeen> => {
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, abortSignal);
@@ -154,7 +154,10 @@ export interface InstanceState {
   readonly until: 'running' | 'stopped' | 'terminated';
 }
 
-export const instanceLooks = ({ ec2 }: Pick<Clients, 'ec2'>, { pollMs }: Pick<EffectSettings, 'pollMs'>) => ({
+export const instanceQueries = (
+  { ec2 }: Pick<Clients, 'ec2'>,
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
+) => ({
   /** Waits until the instance is in a state. One that was terminated meanwhile comes to no other. */
   'instance.state': asActivity('wait for instance', async ({ instanceId, until }: InstanceState) => {
     const abortSignal = Context.current().cancellationSignal;

@@ -15,11 +15,11 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
 import { differences, given, tagAtCreation } from '../cloud/aws/tags.ts';
 import { byTags } from '../runtime/by-tags.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 
-export function elasticIpEffect({
+export function elasticIpHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>> {
+}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'elastic-ip'>, RefOf<'elastic-ip'>> {
   const refOf = (address: { AllocationId?: string | undefined; PublicIp?: string | undefined }) => ({
     id: given(address.AllocationId, 'AllocationId'),
     publicIp: given(address.PublicIp, 'PublicIp'),
@@ -49,9 +49,12 @@ export function elasticIpEffect({
 }
 
 /** An address has at most one association, so the address is its natural name. */
-export const elasticIpAssociationEffect = ({
+export const elasticIpAssociationHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<PlanOf<'elastic-ip-association'>, RefOf<'elastic-ip-association'>> => ({
+}: Pick<Clients, 'ec2'>): ResourceHandler<
+  PlanOf<'elastic-ip-association'>,
+  RefOf<'elastic-ip-association'>
+> => ({
   async describe(plan, { signal }) {
     const command = new DescribeAddressesCommand({ AllocationIds: [plan.allocationId] });
     const answer = await orAbsent(ec2.send(command, { abortSignal: signal }));
@@ -84,9 +87,9 @@ export const elasticIpAssociationEffect = ({
 
 type Plan = PlanOf<'network-interface'>;
 
-export const networkInterfaceEffect = ({
+export const networkInterfaceHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'network-interface'>> => ({
+}: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'network-interface'>> => ({
   ...byTags({
     list: async (Filters, abortSignal) => {
       const pages = paginateDescribeNetworkInterfaces({ client: ec2 }, { Filters }, { abortSignal });

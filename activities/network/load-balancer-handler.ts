@@ -19,13 +19,13 @@ import {
 import type { Clients } from '../cloud/aws/clients.ts';
 import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
 import { foundByTags, given, inScope, lacking, leftoverOf, tagList, tagsOf } from '../cloud/aws/tags.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'load-balancer'>;
 type Ref = RefOf<'load-balancer'>;
 
 /** It is made before its target groups and deleted after them, so that none is there that it would not lead to. */
-export const loadBalancerEffect = ({ elb }: Pick<Clients, 'elb'>): Effect<Plan, Ref> => ({
+export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal }) {
     const [balancer] = await list(elb, signal, plan.name);
     const tags = balancer && (await tagsAt(elb, refOf(balancer), signal));

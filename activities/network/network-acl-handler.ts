@@ -17,12 +17,14 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
 import { given, tagAtCreation } from '../cloud/aws/tags.ts';
 import { byTags } from '../runtime/by-tags.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'network-acl'>;
 
 /** A subnet always has one ACL: it is taken from that of its VPC, and given back. */
-export const networkAclEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'network-acl'>> => ({
+export const networkAclHandler = ({
+  ec2,
+}: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'network-acl'>> => ({
   ...byTags({
     list: (Filters, signal) => list(ec2, { Filters }, signal),
     refOf: ({ NetworkAclId }) => ({ id: given(NetworkAclId, 'NetworkAclId') }),

@@ -24,12 +24,12 @@ import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
 import { differences, given, tagAtCreation } from '../cloud/aws/tags.ts';
 import { byTags } from '../runtime/by-tags.ts';
 import { surveyed } from '../runtime/handler-context.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 /** Associated with its subnets by `complete`, one call each. */
-export function routeTableEffect({
+export function routeTableHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<PlanOf<'route-table'>, RefOf<'route-table'>> {
+}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'route-table'>, RefOf<'route-table'>> {
   const list = async (request: { Filters?: Filter[]; RouteTableIds?: string[] }, signal: AbortSignal) => {
     const pages = paginateDescribeRouteTables({ client: ec2 }, request, { abortSignal: signal });
     return (await orAbsent(everything(pages, (page) => page.RouteTables))) ?? [];
@@ -84,7 +84,7 @@ const subnetsOf = (table: RouteTable): string[] =>
 type Plan = PlanOf<'route'>;
 
 /** A table has one route for a destination: table and destination are its natural name. */
-export const routeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'route'>> => ({
+export const routeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'route'>> => ({
   async describe(plan, context) {
     // A table may have a thousand routes: it is sent only where it has this one.
     const only = { Filters: [{ Name: 'route.destination-cidr-block', Values: [plan.destination] }] };
@@ -138,9 +138,9 @@ const targetOf = (route: Route): string | undefined =>
 /** Deleted ones are listed for an hour more. */
 const THERE: Filter = { Name: 'state', Values: ['pending', 'available', 'failed', 'deleting'] };
 
-export function natGatewayEffect({
+export function natGatewayHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<PlanOf<'nat-gateway'>, RefOf<'nat-gateway'>> {
+}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'nat-gateway'>, RefOf<'nat-gateway'>> {
   const list = async (request: { Filter?: Filter[]; NatGatewayIds?: string[] }, signal: AbortSignal) => {
     const pages = paginateDescribeNatGateways({ client: ec2 }, request, { abortSignal: signal });
     return (await orAbsent(everything(pages, (page) => page.NatGateways))) ?? [];

@@ -22,12 +22,12 @@ import {
 } from '../cloud/aws/security-rules.ts';
 import { given, lacking, tagAtCreation } from '../cloud/aws/tags.ts';
 import { byTags } from '../runtime/by-tags.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 /** Its name is unique in its VPC, so a group of that name that bears other tags is found, too. */
-export function securityGroupEffect({
+export function securityGroupHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<PlanOf<'security-group'>, RefOf<'security-group'>> {
+}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'security-group'>, RefOf<'security-group'>> {
   const list = async (request: { Filters?: Filter[]; GroupIds?: string[] }, signal: AbortSignal) => {
     const pages = paginateDescribeSecurityGroups({ client: ec2 }, request, { abortSignal: signal });
     return (await orAbsent(everything(pages, (page) => page.SecurityGroups))) ?? [];
@@ -89,9 +89,9 @@ const isDefaultEgress = (rule: ReturnType<typeof rulesOf>[number]): boolean =>
 type Plan = PlanOf<'security-group-rules'>;
 
 /** A group has one set of rules, so the group is their natural name. A rule beyond the plan is somebody else's. */
-export function securityGroupRulesEffect({
+export function securityGroupRulesHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<Plan, RefOf<'security-group-rules'>> {
+}: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'security-group-rules'>> {
   const rulesNow = async (groupId: string, signal: AbortSignal): Promise<Rule[]> => {
     const command = new DescribeSecurityGroupsCommand({ GroupIds: [groupId] });
     const group = (await orAbsent(ec2.send(command, { abortSignal: signal })))?.SecurityGroups?.[0];

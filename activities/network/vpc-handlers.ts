@@ -27,9 +27,9 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { orAbsent, unlessGone } from '../cloud/aws/errors.ts';
 import { given, tagAtCreation } from '../cloud/aws/tags.ts';
 import { byTags } from '../runtime/by-tags.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 
-export const vpcEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<PlanOf<'vpc'>, RefOf<'vpc'>> => ({
+export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'vpc'>, RefOf<'vpc'>> => ({
   ...byTags({
     list: (Filters, abortSignal) =>
       everything(paginateDescribeVpcs({ client: ec2 }, { Filters }, { abortSignal }), (page) => page.Vpcs),
@@ -60,7 +60,9 @@ export const vpcEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<PlanOf<'vpc'>, 
   },
 });
 
-export const subnetEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<PlanOf<'subnet'>, RefOf<'subnet'>> => ({
+export const subnetHandler = ({
+  ec2,
+}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'subnet'>, RefOf<'subnet'>> => ({
   ...byTags({
     list: (Filters, abortSignal) =>
       everything(
@@ -109,9 +111,9 @@ export const subnetEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<PlanOf<'subn
 });
 
 /** Attached to its VPC by `complete`, since EC2 creates it loose. */
-export function internetGatewayEffect({
+export function internetGatewayHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<PlanOf<'internet-gateway'>, RefOf<'internet-gateway'>> {
+}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'internet-gateway'>, RefOf<'internet-gateway'>> {
   const list = async (
     request: { Filters?: Filter[]; InternetGatewayIds?: string[] },
     signal: AbortSignal,
@@ -163,9 +165,9 @@ const vpcOf = (gateway: InternetGateway): string | undefined => gateway.Attachme
 /** Of all partitions; only interface endpoints have other names in some. */
 const serviceOf = ({ region }: PlanOf<'s3-endpoint'>): string => `com.amazonaws.${region}.s3`;
 
-export const s3EndpointEffect = ({
+export const s3EndpointHandler = ({
   ec2,
-}: Pick<Clients, 'ec2'>): Effect<PlanOf<'s3-endpoint'>, RefOf<'s3-endpoint'>> => ({
+}: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'s3-endpoint'>, RefOf<'s3-endpoint'>> => ({
   ...byTags({
     list: async (Filters, abortSignal) => {
       const pages = paginateDescribeVpcEndpoints({ client: ec2 }, { Filters }, { abortSignal });

@@ -24,7 +24,7 @@ export interface NodeCheck {
   readonly instanceId: string;
 }
 
-export const kubernetesLooks = (access: KubernetesAccess) => ({
+export const kubernetesQueries = (access: KubernetesAccess) => ({
   /**
    * Waits until the API server says of itself that it is ready; names the parts that are not. With an address it is
    * that director's, past the proxy.

@@ -75,7 +75,7 @@ function mustHaveUnmounted({ metadata, status }: V1Node, staying: readonly V1Pod
   throw new NotYet(`waiting for node "${metadata?.name}" to unmount ${cut(used.join(', '), 500)}`, DELAY_MS);
 }
 
-export const nodeActs = (access: ServicesAccess) => ({
+export const nodeMutations = (access: ServicesAccess) => ({
   /**
    * Moves what must go from a node: each pod as far as its budgets, its routers and its own time to end allow. Waits as
    * long as nothing changes; answers when the node is empty or gone, and now and then when other pods than known are blocked.

@@ -22,15 +22,15 @@ import {
 import { labelSuccessors, successorsOf, type Successors } from '../cloud/kubernetes/placements.ts';
 import { nameOf, podsOn, withdrawPod } from '../cloud/kubernetes/pods.ts';
 import { tellWorkers } from '../cloud/kubernetes/worker-ports.ts';
-import type { Effect, EffectSettings } from '../runtime/handler-types.ts';
+import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'node'>;
 
 /** The kubelet makes it, so making it is waiting for it: for that of this very instance, by its provider id. */
-export const nodeEffect = (
+export const nodeHandler = (
   access: KubernetesAccess,
-  { pollMs }: Pick<EffectSettings, 'pollMs'>,
-): Effect<Plan, RefOf<'node'>> => ({
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
+): ResourceHandler<Plan, RefOf<'node'>> => ({
   async describe(plan, { signal }) {
     const node = await readNode(access, plan.node, signal);
     return node ? [foundNode(node, plan)] : [];
@@ -57,10 +57,10 @@ type PlanInNodeAdmission = PlanOf<'node-admission'>;
  * Labels first, then the taint off, in one patch. A node is admitted when the taint is gone; only the node of this
  * very instance is: its provider id ends with the instance's id.
  */
-export function nodeAdmissionEffect(
+export function nodeAdmissionHandler(
   access: KubernetesAccess,
-  { pollMs }: Pick<EffectSettings, 'pollMs'>,
-): Effect<PlanInNodeAdmission, RefOf<'node-admission'>> {
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
+): ResourceHandler<PlanInNodeAdmission, RefOf<'node-admission'>> {
   return {
     async describe(plan, { signal }) {
       const node = await readNode(access, plan.node, signal);
@@ -117,10 +117,10 @@ const successorsIn = ({ metadata }: V1Node): Successors =>
 
 /** Who cordoned a node is written beside it in the same patch, so that only its own operation uncordons it.
  * Services that are placed on the node are given another, where its pods can go. */
-export const nodeCordonEffect = (
+export const nodeCordonHandler = (
   access: KubernetesAccess,
-  { pollMs }: Pick<EffectSettings, 'pollMs'>,
-): Effect<PlanInNodeCordon, RefOf<'node-cordon'>> => ({
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
+): ResourceHandler<PlanInNodeCordon, RefOf<'node-cordon'>> => ({
   async describe(plan, { owner, signal }) {
     const node = await readNodeOf(access, plan, signal);
     const by = node?.metadata?.annotations?.[CORDONED_BY];
@@ -174,10 +174,10 @@ export const nodeCordonEffect = (
  * What a node is labelled with says whether it is done. It is one patch, which the API server refuses when somebody wrote
  * the node since it was read: labels that are no longer as they were found are neither written over nor taken back.
  */
-export const nodeLabelsEffect = (
+export const nodeLabelsHandler = (
   access: KubernetesAccess,
-  { pollMs }: Pick<EffectSettings, 'pollMs'>,
-): Effect<PlanOf<'node-labels'>, RefOf<'node-labels'>> => ({
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
+): ResourceHandler<PlanOf<'node-labels'>, RefOf<'node-labels'>> => ({
   async describe(plan, { signal }) {
     const node = await readNodeOf(access, plan, signal);
     const now = node && labelsOn(node, Object.keys(plan.labels));
@@ -206,10 +206,10 @@ export const nodeLabelsEffect = (
 type PlanInNodeOutOfService = PlanOf<'node-out-of-service'>;
 
 /** Says that a machine is off: only then may numbered pods and their volumes be taken away from it. */
-export const nodeOutOfServiceEffect = (
+export const nodeOutOfServiceHandler = (
   access: KubernetesAccess,
-  { pollMs }: Pick<EffectSettings, 'pollMs'>,
-): Effect<PlanInNodeOutOfService, RefOf<'node-out-of-service'>> => ({
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
+): ResourceHandler<PlanInNodeOutOfService, RefOf<'node-out-of-service'>> => ({
   async describe(plan, { signal }) {
     const node = await readNodeOf(access, plan, signal);
     if (!node?.spec?.taints?.some(({ key }) => key === OUT_OF_SERVICE)) return [];
@@ -240,9 +240,9 @@ type PlanInNodeWithdrawal = PlanOf<'node-withdrawal'>;
  * Instances of a node that are announced no more. The drain withdraws each when its turn comes, under the operation's
  * name; what it withdrew and has not evicted is announced again here.
  */
-export const nodeWithdrawalEffect = (
+export const nodeWithdrawalHandler = (
   access: KubernetesAccess,
-): Effect<PlanInNodeWithdrawal, RefOf<'node-withdrawal'>> => {
+): ResourceHandler<PlanInNodeWithdrawal, RefOf<'node-withdrawal'>> => {
   const withdrawnBy = async (node: string, operation: string, signal: AbortSignal) =>
     (await podsOn(connectKubernetes(access, signal), node)).filter(
       ({ metadata }) => metadata?.annotations?.[WITHDRAWN_ANNOTATION] === operation,

@@ -28,7 +28,7 @@ export interface NodeSeen extends NodeLoad {
 
 const DELAY_MS = 1_000;
 
-export const nodeLooks = (access: KubernetesAccess) => {
+export const nodeQueries = (access: KubernetesAccess) => {
   const signalOf = () => Context.current().cancellationSignal;
   const cluster = () => connectKubernetes(access, signalOf());
   return {

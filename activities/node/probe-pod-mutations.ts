@@ -20,7 +20,7 @@ const DELAY_MS = 1_000;
 /** Every cluster has this service. */
 const API = 'kubernetes.default.svc.cluster.local';
 
-export const podActs = (access: KubernetesAccess, port = PORT) => ({
+export const podMutations = (access: KubernetesAccess, port = PORT) => ({
   /**
    * Starts a pod that serves a nonce, asks it over the pod network from here, and compares; then has it look up names.
    * The pod stays, so that a repeat asks the same one, until `pod.remove` or an hour later.

@@ -18,7 +18,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { isAlreadyThere } from '../cloud/aws/errors.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
 import { mustReadPages, planStore } from '../cloud/store/plans.ts';
-import type { Effects } from '../runtime/handler-types.ts';
+import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import { livesOf } from '../lock/operation-liveness.ts';
@@ -31,7 +31,7 @@ interface Wanted {
 }
 
 /** What operations owe that were cut off. */
-export const cutOffActs = (
+export const cutOffMutations = (
   { s3 }: Pick<Clients, 's3'>,
   effects: FirstMade,
   temporal: Client,
@@ -125,7 +125,7 @@ async function isAtWork(temporal: Client, info: WorkflowExecutionInfo): Promise<
 }
 
 /** Whoever works on no zone makes these before anything else, and they go last. */
-export type FirstMade = Pick<Effects, 'vpc' | 'role'>;
+export type FirstMade = Pick<ResourceHandlers, 'vpc' | 'role'>;
 
 interface Where {
   readonly s3: S3Client;

@@ -6,7 +6,7 @@ import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import { planners, type Planned, type PlanMeans, type PlannerInput } from '../../domain/planners.ts';
 import { pageOf, type Page } from '../../domain/store/operation-text.ts';
 import {
-  groundsKey,
+  planSourcesKey,
   partOfPlan,
   planInput,
   planKey,
@@ -24,7 +24,7 @@ import { mustReadManifest } from '../cloud/store/manifests.ts';
 import { recordSetsOf } from '../cloud/aws/record-sets.ts';
 import { mustHaveBordersFor, mustHaveUsableImages } from '../cloud/store/releases.ts';
 import { mustReadPages, mustReadPlan, type PlanStore } from '../cloud/store/plans.ts';
-import { mustReadServices, readActiveGround } from '../cloud/store/services.ts';
+import { mustReadServices, readActiveZoneState } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export interface PlanRequest<T extends Planned = Planned> {
@@ -47,7 +47,7 @@ export interface PlanChecks {
   readonly afterPlanning: (zone: string, plan: unknown) => Promise<void>;
 }
 
-export const planActs = (store: PlanStore, means: PlanMeans, checks?: PlanChecks) => ({
+export const planMutations = (store: PlanStore, means: PlanMeans, checks?: PlanChecks) => ({
   /**
    * Makes an operation's plan, once. Asked again, also of a worker whose release would plan otherwise, it is the one that
    * is kept: so what was approved is what runs.
@@ -73,7 +73,7 @@ export const planActs = (store: PlanStore, means: PlanMeans, checks?: PlanChecks
       return pageOf(partOfPlan(kept, part), 0);
     }
     await pMap(texts, ([name, content]) => store.write(name, content, signal), SOME_AT_ONCE);
-    await store.write(groundsKey(operation), grounds, signal);
+    await store.write(planSourcesKey(operation), grounds, signal);
     const isFirst = await store.write(planKey(operation), text, signal);
     return pageOf(partOfPlan(isFirst ? text : await mustReadPlan(store, operation, signal), part), 0);
   }),
@@ -108,7 +108,7 @@ async function mustHaveGrounds(
   grounds: string,
   signal: AbortSignal,
 ): Promise<void> {
-  if ((await read(groundsKey(operation), signal)) === grounds) return;
+  if ((await read(planSourcesKey(operation), signal)) === grounds) return;
   throw new ZonewrightError(
     'Declined',
     'Cannot do what was planned: the zone has changed since; look at the plan again',
@@ -123,7 +123,7 @@ export const planMeans = ({ s3, route53 }: Pick<Clients, 's3' | 'route53'>, buck
     sources: {
       manifest: async (zone) =>
         (await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signalOf())).manifest,
-      ground: (zone) => readActiveGround(s3, { bucket, zone }, signalOf()),
+      ground: (zone) => readActiveZoneState(s3, { bucket, zone }, signalOf()),
       services: (services) => mustReadServices(s3, { bucket, services }, signalOf()),
       recordSets: (hostedZoneId) => recordSetsOf(route53, hostedZoneId, signalOf()),
       backup: (zone, backup) => describeBackup(s3, { bucket, zone, backup }, signalOf()),

@@ -10,7 +10,7 @@ export interface PlanPageName {
   readonly page: number;
 }
 
-export const planLooks = (store: PlanStore) => ({
+export const planQueries = (store: PlanStore) => ({
   /** One page of a part of the plan that an operation keeps. */
   'plan.page': asActivity('read the plan', async ({ operation, part, page }: PlanPageName): Promise<Page> => {
     const text = await mustReadPlan(store, operation, Context.current().cancellationSignal);

@@ -29,7 +29,7 @@ import { signKey, strongKey } from './sign-request.ts';
 import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
 
 /** What people are given. It needs no lease: who looks after a zone comes in whatever works on it. */
-export const accessActs = (
+export const accessMutations = (
   clients: Pick<Clients, 's3' | 'kms' | 'sts'>,
   { bucket, people = {} }: { readonly bucket: string; readonly people?: People | undefined },
 ) => ({

@@ -21,7 +21,7 @@ import {
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
 import { seal } from '../cloud/store/sealing.ts';
 import { leftoverOf } from '../cloud/aws/tags.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 import { createAuthority } from './authority.ts';
 import { parseCertificate } from './certificate.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
@@ -33,10 +33,10 @@ type Ref = RefOf<'authority'>;
  * Key and certificate are put as one object, the sealed key; `complete` copies the certificate to where all may read
  * it. A certificate whose key is missing is refused: a new key would cut off whatever trusts the old one.
  */
-export const authorityEffect = (
+export const authorityHandler = (
   { s3, kms }: Pick<Clients, 's3' | 'kms'>,
   { bucket }: StoreSettings,
-): Effect<Plan, Ref> => ({
+): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal }) {
     const { certificate, sealedKey } = await readAuthority(s3, plan, signal);
     const object = sealedKey ?? certificate;

@@ -13,7 +13,7 @@ import {
 } from '../cloud/store/objects.ts';
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
 import { differences, leftoverOf } from '../cloud/aws/tags.ts';
-import type { Effect, EffectSettings } from '../runtime/handler-types.ts';
+import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 import { parseCertificate } from './certificate.ts';
 import { existingRequests, keysOf, profilesOf, requestsOf, signAll } from './machine-document.ts';
 import { mustBeMachine } from './verify-machine.ts';
@@ -26,10 +26,10 @@ type Ref = RefOf<'machine-certificates'>;
  * All certificates of a machine, put as one document. Signing the same requests again gives the same certificates, so
  * a second attempt writes what the first one wrote.
  */
-export const machineCertificatesEffect = (
+export const machineCertificatesHandler = (
   clients: Pick<Clients, 'ec2' | 's3' | 'kms'>,
-  { bucket, pollMs }: StoreSettings & Pick<EffectSettings, 'pollMs'>,
-): Effect<Plan, Ref> => ({
+  { bucket, pollMs }: StoreSettings & Pick<HandlerSettings, 'pollMs'>,
+): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal }) {
     const object = await readObject(clients.s3, resultName(plan), signal);
     if (!object) return [];

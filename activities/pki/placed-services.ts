@@ -5,7 +5,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { machineFactsSchema } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { serviceProfiles } from '../../domain/services/spec/credentials.ts';
-import { currentRecord, groundOf } from '../../domain/services/plan/zone-state.ts';
+import { currentRecord, zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { isForWorker } from '../../domain/services/plan/placement.ts';
 import { credentialsOf, secretsOf, type RecordedService } from '../../domain/services/state/record.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -36,7 +36,7 @@ export async function placedServices(
     ([, one]) => credentialsOf(one).length + secretsOf(one).length > 0,
   );
   if (needing.length === 0) return [];
-  const { workers } = groundOf(manifest, stored?.record);
+  const { workers } = zoneStateOf(manifest, stored?.record);
   return needing.flatMap(([service, recorded]) =>
     recorded.placement && isForWorker(service, recorded.placement, workers, instanceId)
       ? [{ service, recorded }]

@@ -9,7 +9,7 @@ import {
   tagsOf,
   type Compared,
 } from '../cloud/aws/tags.ts';
-import type { Effect, EffectContext } from './handler-types.ts';
+import type { ResourceHandler, HandlerContext } from './handler-types.ts';
 import { surveyed } from './handler-context.ts';
 
 interface Tagged {
@@ -32,7 +32,7 @@ interface Look<Thing, Plan, Ref> {
 /** Looks for what EC2 tags at creation: what one step made, and what an operation or a zone left. */
 export const byTags = <Thing extends Tagged, Plan, Ref extends { readonly id: string }>(
   look: Look<Thing, Plan, Ref>,
-): Pick<Effect<Plan, Ref>, 'describe' | 'leftovers'> => ({
+): Pick<ResourceHandler<Plan, Ref>, 'describe' | 'leftovers'> => ({
   async describe(plan, context) {
     const { owner, signal } = context;
     const lists = await Promise.all([
@@ -56,7 +56,7 @@ export const byTags = <Thing extends Tagged, Plan, Ref extends { readonly id: st
 /** In a survey all of the zone are asked for at once. */
 async function ofOwner<Thing extends Tagged>(
   look: Pick<Look<Thing, never, unknown>, 'list'>,
-  context: EffectContext,
+  context: HandlerContext,
 ) {
   const { owner, signal, survey } = context;
   const { zone, environment } = owner;

@@ -7,49 +7,49 @@ import { isAlreadyThere, isNotFound, isRefusal } from '../cloud/aws/errors.ts';
 import { permitsOf } from '../cloud/fences.ts';
 import type { Found } from '../cloud/aws/found.ts';
 import { hasSent } from '../cloud/mutation-guard.ts';
-import { acting, looking } from './wrappers.ts';
+import { asMutations, asQueries } from './wrappers.ts';
 import { ageMs, surelyNow, temporalNow } from './clock.ts';
 import { contextOf } from './handler-context.ts';
 import {
   idOf,
-  type Effect,
-  type EffectContext,
-  type EffectInput,
-  type Effects,
-  type EffectSettings,
+  type ResourceHandler,
+  type HandlerContext,
+  type HandlerInput,
+  type ResourceHandlers,
+  type HandlerSettings,
 } from './handler-types.ts';
 import { asActivity } from './failures.ts';
 import { beat } from './heartbeat.ts';
 
 /** The four activities of a kind: `<kind>.create`, `.delete`, `.describe`, `.ready`. */
-export function effectActivities<K extends Kind>(
+export function handlerActivities<K extends Kind>(
   kind: K,
-  effect: Effect<PlanOf<K>, RefOf<K>>,
-  settings: EffectSettings,
+  effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
+  settings: HandlerSettings,
 ) {
   const { noun } = resources[kind];
-  const planOf = (input: EffectInput<K>): PlanOf<K> =>
+  const planOf = (input: HandlerInput<K>): PlanOf<K> =>
     parse(resources[kind].plan, input.plan, `the plan of step "${input.owner.step}"`) as PlanOf<K>;
   const acts = {
-    [`${kind}.create`]: asActivity(`create ${noun}`, (input: EffectInput<K>) =>
+    [`${kind}.create`]: asActivity(`create ${noun}`, (input: HandlerInput<K>) =>
       createOnce(kind, effect, settings, input, planOf(input)),
     ),
-    [`${kind}.delete`]: asActivity(`delete ${noun}`, (input: EffectInput<K>) =>
+    [`${kind}.delete`]: asActivity(`delete ${noun}`, (input: HandlerInput<K>) =>
       removeAll(kind, effect, settings, input, planOf(input)),
     ),
   };
   const looks = {
-    [`${kind}.describe`]: asActivity(`describe ${noun}`, (input: EffectInput<K>) =>
+    [`${kind}.describe`]: asActivity(`describe ${noun}`, (input: HandlerInput<K>) =>
       effect.describe(planOf(input), contextOf(kind, input.owner)),
     ),
-    [`${kind}.ready`]: asActivity(`wait for ${noun}`, async (input: EffectInput<K>) => {
+    [`${kind}.ready`]: asActivity(`wait for ${noun}`, async (input: HandlerInput<K>) => {
       if (input.known === undefined || !effect.pending) return;
       const context = contextOf(kind, input.owner);
       const because = await effect.pending(input.known, planOf(input), context);
       if (because !== undefined) throw new NotYet(because, settings.pollMs);
     }),
   };
-  return { ...acting(acts, settings.permits ?? permitsOf(undefined)), ...looking(looks) };
+  return { ...asMutations(acts, settings.permits ?? permitsOf(undefined)), ...asQueries(looks) };
 }
 
 type Activity = (...args: never[]) => Promise<unknown>;
@@ -59,18 +59,18 @@ type EffectActivities<K extends Kind> = {
 
 /** The activities of some effects, four of each. */
 export function activitiesOf<K extends Kind>(
-  effects: Pick<Effects, K>,
-  settings: EffectSettings,
+  effects: Pick<ResourceHandlers, K>,
+  settings: HandlerSettings,
 ): EffectActivities<K> {
-  const all = (Object.keys(effects) as K[]).map((kind) => effectActivities(kind, effects[kind], settings));
+  const all = (Object.keys(effects) as K[]).map((kind) => handlerActivities(kind, effects[kind], settings));
   return Object.assign({}, ...all) as EffectActivities<K>;
 }
 
 export async function createOnce<K extends Kind>(
   kind: K,
-  effect: Effect<PlanOf<K>, RefOf<K>>,
-  settings: EffectSettings,
-  input: EffectInput<K>,
+  effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
+  settings: HandlerSettings,
+  input: HandlerInput<K>,
   plan: PlanOf<K>,
 ): Promise<RefOf<K>> {
   const context = contextOf(kind, input.owner);
@@ -93,7 +93,7 @@ export async function createOnce<K extends Kind>(
 /** Neither what an earlier step made nor what an earlier attempt made is seen everywhere at once. */
 async function agreed<T>(
   kind: Kind,
-  { pollMs }: EffectSettings,
+  { pollMs }: HandlerSettings,
   run: () => Promise<T>,
   isWaitedFor: (error: unknown) => boolean,
 ): Promise<T> {
@@ -108,11 +108,11 @@ async function agreed<T>(
 
 /** What has a name and is there already will be described, and then it is ours or somebody else's; the rest has its window. */
 const isSeenSoon =
-  (kind: Kind, { consistencyWindowMs }: EffectSettings) =>
+  (kind: Kind, { consistencyWindowMs }: HandlerSettings) =>
   (error: unknown): boolean =>
     (resources[kind].identity === 'name' && isAlreadyThere(error)) || ageMs() < consistencyWindowMs;
 
-async function whatIsThere<T>(kind: Kind, settings: EffectSettings, look: () => Promise<T | undefined>) {
+async function whatIsThere<T>(kind: Kind, settings: HandlerSettings, look: () => Promise<T | undefined>) {
   try {
     return (await look()) ?? (await lateArrival(kind, settings, look));
   } catch (error) {
@@ -123,7 +123,7 @@ async function whatIsThere<T>(kind: Kind, settings: EffectSettings, look: () => 
 }
 
 /** An earlier request may still take effect: making another before the window closes makes two. */
-async function lateArrival<T>(kind: Kind, settings: EffectSettings, look: () => Promise<T | undefined>) {
+async function lateArrival<T>(kind: Kind, settings: HandlerSettings, look: () => Promise<T | undefined>) {
   if (resources[kind].identity !== 'tags' || !mayHaveBeenIssued()) return undefined;
   const { currentAttemptScheduledTimestampMs } = Context.current().info;
   return untilClosed(
@@ -134,9 +134,9 @@ async function lateArrival<T>(kind: Kind, settings: EffectSettings, look: () => 
 }
 
 async function createNew<Plan, Ref>(
-  effect: Effect<Plan, Ref>,
+  effect: ResourceHandler<Plan, Ref>,
   plan: Plan,
-  context: EffectContext,
+  context: HandlerContext,
   look: () => Promise<Ref | undefined>,
 ): Promise<Ref> {
   try {
@@ -164,7 +164,7 @@ function mayHaveBeenIssued(): boolean {
   return attempt > 1 && clearAfter !== attempt - 1;
 }
 
-async function untilClosed<T>(ms: number, settings: EffectSettings, look: () => Promise<T | undefined>) {
+async function untilClosed<T>(ms: number, settings: HandlerSettings, look: () => Promise<T | undefined>) {
   const end = Date.now() + ms;
   while (Date.now() < end) {
     await Context.current().sleep(Math.min(settings.pollMs, Math.max(1, end - Date.now())));
@@ -177,10 +177,10 @@ async function untilClosed<T>(ms: number, settings: EffectSettings, look: () => 
 /** What this step made before, if anything; of several, one stays and the others are deleted. */
 async function adopt<K extends Kind>(
   kind: K,
-  effect: Effect<PlanOf<K>, RefOf<K>>,
-  input: EffectInput<K>,
+  effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
+  input: HandlerInput<K>,
   plan: PlanOf<K>,
-  context: EffectContext,
+  context: HandlerContext,
 ): Promise<RefOf<K> | undefined> {
   const found = (await effect.describe(plan, context)).filter((one) => one.leaving !== true);
   const foreign = found.filter((one) => !one.owned || one.mismatch.length > 0);
@@ -212,7 +212,7 @@ function foreignResource(
 }
 
 /** A request that was under way when this was scheduled has had its time, and what it made would be seen. */
-const mayStillLand = ({ requestTimeoutMs = 0, consistencyWindowMs }: EffectSettings): boolean =>
+const mayStillLand = ({ requestTimeoutMs = 0, consistencyWindowMs }: HandlerSettings): boolean =>
   surelyNow() < Context.current().info.scheduledTimestampMs + requestTimeoutMs + consistencyWindowMs;
 
 /**
@@ -221,9 +221,9 @@ const mayStillLand = ({ requestTimeoutMs = 0, consistencyWindowMs }: EffectSetti
  */
 export async function removeAll<K extends Kind>(
   kind: K,
-  effect: Effect<PlanOf<K>, RefOf<K>>,
-  settings: EffectSettings,
-  input: EffectInput<K>,
+  effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
+  settings: HandlerSettings,
+  input: HandlerInput<K>,
   plan: PlanOf<K>,
 ): Promise<void> {
   if (effect.shared) return;

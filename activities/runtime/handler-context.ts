@@ -2,14 +2,14 @@ import { Context } from '@temporalio/activity';
 import { createHash } from 'node:crypto';
 import { resources, type Kind } from '../../domain/resources/index.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
-import type { EffectContext } from './handler-types.ts';
+import type { HandlerContext } from './handler-types.ts';
 
 export const stepToken = (owner: Owner): string =>
   createHash('sha256')
     .update(JSON.stringify([owner.operation, owner.step, owner.incarnation]))
     .digest('hex');
 
-export function contextOf(kind: Kind, owner: Owner): EffectContext {
+export function contextOf(kind: Kind, owner: Owner): HandlerContext {
   const { info, cancellationSignal } = Context.current();
   // A request is the same for its token in every attempt, tags included, or AWS refuses it.
   const attempt = resources[kind].identity === 'token' ? 1 : info.attempt;
@@ -17,7 +17,7 @@ export function contextOf(kind: Kind, owner: Owner): EffectContext {
 }
 
 /** Reads what tells of many parts: once in a survey, and else each time. */
-export function surveyed<T>({ survey }: EffectContext, key: unknown, read: () => Promise<T>): Promise<T> {
+export function surveyed<T>({ survey }: HandlerContext, key: unknown, read: () => Promise<T>): Promise<T> {
   const answer = (survey?.get(key) as Promise<T> | undefined) ?? read();
   survey?.set(key, answer);
   return answer;

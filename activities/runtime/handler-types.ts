@@ -4,7 +4,7 @@ import type { Permits } from '../cloud/fences.ts';
 import type { Found, Leftover, SweepScope } from '../cloud/aws/found.ts';
 
 /** What an effect knows about the attempt it runs in. */
-export interface EffectContext {
+export interface HandlerContext {
   readonly owner: Owner;
   /** hash(operation, step, incarnation), 64 characters: the client token where AWS takes one. Never random. */
   readonly token: string;
@@ -17,22 +17,22 @@ export interface EffectContext {
 }
 
 /** All that a call which is no create needs to know. */
-export type CallContext = Pick<EffectContext, 'signal'>;
+export type CallContext = Pick<HandlerContext, 'signal'>;
 
 /**
  * How one kind of resource is looked up, made and unmade. Without one of the four it does not compile.
- * Each method is a plain call or a few; retries, adoption, duplicates and waiting are `effectActivities`' work.
+ * Each method is a plain call or a few; retries, adoption, duplicates and waiting are `handlerActivities`' work.
  */
-export interface Effect<Plan, Ref> {
+export interface ResourceHandler<Plan, Ref> {
   /** Everything that bears this step's tags, or stands where the plan's natural name says. Read only. */
-  describe(plan: Plan, context: EffectContext): Promise<readonly Found<Ref>[]>;
+  describe(plan: Plan, context: HandlerContext): Promise<readonly Found<Ref>[]>;
   /** Makes it by one call, tagged at creation. Called only after `describe` found nothing. */
-  create(plan: Plan, context: EffectContext): Promise<Ref>;
+  create(plan: Plan, context: HandlerContext): Promise<Ref>;
   /**
    * Makes what one call could not: attachments, policies, attributes. Called after `create` and after each adoption,
    * so it must do nothing where nothing is missing. Returns the ref with what it learned.
    */
-  complete?(ref: Ref, plan: Plan, context: EffectContext): Promise<Ref>;
+  complete?(ref: Ref, plan: Plan, context: HandlerContext): Promise<Ref>;
   /**
    * Makes what is there as `plan` says, and takes away what only `former` plans had; what somebody else has added stays. Runs
    * any number of times. Absent where a change needs another one.
@@ -49,9 +49,9 @@ export interface Effect<Plan, Ref> {
   readonly shared?: true;
 }
 
-export type Effects = { readonly [K in Kind]: Effect<PlanOf<K>, RefOf<K>> };
+export type ResourceHandlers = { readonly [K in Kind]: ResourceHandler<PlanOf<K>, RefOf<K>> };
 
-export interface EffectInput<K extends Kind = Kind> {
+export interface HandlerInput<K extends Kind = Kind> {
   readonly owner: Owner;
   readonly plan: PlanOf<K>;
   /** To create it with, beside those of its owner. */
@@ -62,7 +62,7 @@ export interface EffectInput<K extends Kind = Kind> {
   readonly mayAppear?: boolean;
 }
 
-export interface EffectSettings {
+export interface HandlerSettings {
   /** How long after an ambiguous answer a resource may still appear, milliseconds. */
   readonly consistencyWindowMs: number;
   /** A request that takes longer has an unknown outcome, milliseconds; none takes any time without it. */

@@ -15,7 +15,7 @@ type Acting<A> = {
 };
 
 /** Activities that change something: each request of theirs that does is sent only while the lease is open. */
-export const acting = <A extends object>(acts: A, permits: Permits): Acting<A> =>
+export const asMutations = <A extends object>(acts: A, permits: Permits): Acting<A> =>
   wrapped(
     acts,
     (act) =>
@@ -24,7 +24,7 @@ export const acting = <A extends object>(acts: A, permits: Permits): Acting<A> =
   ) as Acting<A>;
 
 /** Activities that change nothing: one that would is stopped by its client, since it has a bug. */
-export const looking = <L extends object>(looks: L): L =>
+export const asQueries = <L extends object>(looks: L): L =>
   wrapped(looks, (look) => (input: never) => underLeave(refuse, () => look(input))) as L;
 
 const refuse = (request: string): never => {

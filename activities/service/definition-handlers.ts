@@ -8,16 +8,16 @@ import { ensureUser, removeUser, withDiscovery } from '../cloud/etcd/discovery.t
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { isPlaced, place } from '../cloud/kubernetes/placements.ts';
 import { openWorkerPort } from '../cloud/kubernetes/worker-ports.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
 import { claimDefinition, writeDefinition } from './definitions.ts';
 import { readRouting } from './routing.ts';
 
 /** Its natural name says whose it is: a service has one definition, and its lease one writer. */
-export function serviceDefinitionEffect({
+export function serviceDefinitionHandler({
   discovery,
   kubernetes,
-}: ServicesAccess): Effect<PlanOf<'service-definition'>, RefOf<'service-definition'>> {
+}: ServicesAccess): ResourceHandler<PlanOf<'service-definition'>, RefOf<'service-definition'>> {
   return {
     async describe(plan) {
       const { definition: found } = await readRouting(discovery, plan.service);
@@ -61,9 +61,9 @@ export function serviceDefinitionEffect({
  * Its natural name says whose it is: a service has one placement, and its lease one writer. Several nodes change,
  * so whatever is not as it was before counts as begun, and is done to its end or taken back.
  */
-export const servicePlacementEffect = (
+export const servicePlacementHandler = (
   access: KubernetesAccess,
-): Effect<PlanOf<'service-placement'>, RefOf<'service-placement'>> => ({
+): ResourceHandler<PlanOf<'service-placement'>, RefOf<'service-placement'>> => ({
   async describe({ service, before }, { signal }) {
     if (await isPlaced(connectKubernetes(access, signal), service, before)) return [];
     return [{ ref: { id: placedLabel(service) }, owned: true, attempt: 0, mismatch: [] }];

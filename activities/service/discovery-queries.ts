@@ -33,7 +33,7 @@ export interface LoadedCheck {
   readonly drained?: boolean;
 }
 
-export const discoveryLooks = (access: EtcdAccess) => ({
+export const discoveryQueries = (access: EtcdAccess) => ({
   /**
    * Waits until every router has loaded a revision. A border whose router is silent counts as absent once its lease
    * and a reload would have ended since the check began; the result names it.

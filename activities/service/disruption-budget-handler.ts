@@ -8,7 +8,7 @@ import {
 } from '../../domain/services/kubernetes/objects.ts';
 import { orNoObject } from '../cloud/kubernetes/errors.ts';
 import { given } from '../cloud/aws/tags.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
 import { connectCluster, type Cluster } from './stateful-sets.ts';
 
@@ -24,9 +24,9 @@ const isOurs = ({ metadata }: V1PodDisruptionBudget): boolean =>
 const refOf = ({ metadata }: V1PodDisruptionBudget) => ({ id: given(metadata?.uid, 'uid') });
 
 /** A service keeps one budget over all its generations, so an operation changes it and notes what it was. */
-export function disruptionBudgetEffect({
+export function disruptionBudgetHandler({
   kubernetes,
-}: ServicesAccess): Effect<PlanOf<'disruption-budget'>, RefOf<'disruption-budget'>> {
+}: ServicesAccess): ResourceHandler<PlanOf<'disruption-budget'>, RefOf<'disruption-budget'>> {
   return {
     async describe(plan, { owner, signal }) {
       const found = await readBudget(connectCluster(kubernetes, signal), plan.service);

@@ -26,7 +26,7 @@ const NOT_NUMBERS: Readonly<Record<string, string>> = {
   vector: 'histograms; wrap it in a function such as histogram_quantile()',
 };
 
-export const serviceGateLooks = (access: GateAccess) => ({
+export const serviceGateQueries = (access: GateAccess) => ({
   /** Returns when every value of a query is within its bound. Waits while there is no data. */
   'service.gate': asActivity('ask Prometheus', async (gate: Gate): Promise<void> => {
     const { query, below, above = -Infinity } = gate;

@@ -1,7 +1,7 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import { sha256Hex } from '../../domain/hash.ts';
-import { currentRecord, groundOf, movedServices, specsOf } from '../../domain/services/plan/zone-state.ts';
+import { currentRecord, zoneStateOf, movedServices, specsOf } from '../../domain/services/plan/zone-state.ts';
 import {
   servicesRecordKey,
   type RecordedService,
@@ -21,7 +21,7 @@ import { readStored } from '../../domain/store/formats.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readObject, writeSeen } from '../cloud/store/objects.ts';
 import { planStore } from '../cloud/store/plans.ts';
-import { readActiveGround, readZoneServices, type ServicesName } from '../cloud/store/services.ts';
+import { readActiveZoneState, readZoneServices, type ServicesName } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export interface ServicesNote extends ServicesName {
@@ -33,13 +33,13 @@ export interface ServicesNote extends ServicesName {
 }
 
 /** The record of a zone's services: for people and plans; what runs is what the zone itself says. */
-export const servicesRecordActs = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
   /** Writes who runs the services of workers that are gone. */
   'services.moved': asActivity(
     'write where services run',
     async ({ at, ...name }: ServicesName & { readonly at: string }) => {
       const { manifest, stored } = await readZoneServices(s3, name, Context.current().cancellationSignal);
-      const moved = movedServices(groundOf(manifest, stored?.record));
+      const moved = movedServices(zoneStateOf(manifest, stored?.record));
       if (stored === undefined || Object.keys(moved).length === 0) return;
       const next = { ...stored.record, updatedAt: at, services: { ...stored.record.services, ...moved } };
       await writeSeen(s3, { bucket: name.bucket, key: servicesRecordKey(name.zone) }, next, stored.etag);
@@ -51,7 +51,7 @@ export const servicesRecordActs = ({ s3 }: Pick<Clients, 's3'>) => ({
     'copy services',
     async ({ bucket, from, to }: { readonly bucket: string; readonly from: string; readonly to: string }) => {
       const signal = Context.current().cancellationSignal;
-      const groundIn = (zone: string) => readActiveGround(s3, { bucket, zone }, signal);
+      const groundIn = (zone: string) => readActiveZoneState(s3, { bucket, zone }, signal);
       const [old, next] = await Promise.all([groundIn(from), groundIn(to)]);
       const { digest, text } = servicesText(withRegistrations(next, specsOf(old)));
       await planStore(s3, bucket).write(servicesKey(digest), text, signal);

@@ -1,8 +1,8 @@
 import { Context } from '@temporalio/activity';
-import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustHaveBordersFor } from '../cloud/store/releases.ts';
-import { mustReadServices, readActiveGround, type ServicesName } from '../cloud/store/services.ts';
+import { mustReadServices, readActiveZoneState, type ServicesName } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 type Aws = Pick<Clients, 'ec2' | 's3'>;
@@ -18,17 +18,15 @@ async function checkBorders(clients: Aws, name: ServicesName): Promise<void> {
     await mustHaveBordersFor(clients, name, { type }, cancellationSignal);
 }
 
-export const servicesRecordLooks = ({ ec2, s3 }: Aws) => ({
+export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
   /** What is recorded of some services. */
   'services.ground': asActivity(
     'read what a zone has',
     async ({
       services,
       ...name
-    }: ServicesName & { readonly services: readonly string[] }): Promise<
-      Pick<ServicesGround, 'recorded'>
-    > => {
-      const ground = await readActiveGround(s3, name, Context.current().cancellationSignal);
+    }: ServicesName & { readonly services: readonly string[] }): Promise<Pick<ZoneState, 'recorded'>> => {
+      const ground = await readActiveZoneState(s3, name, Context.current().cancellationSignal);
       await checkBorders({ ec2, s3 }, name);
       const recorded = Object.entries(ground.recorded).filter(([service]) => services.includes(service));
       return { recorded: Object.fromEntries(recorded) };
@@ -40,7 +38,7 @@ export const servicesRecordLooks = ({ ec2, s3 }: Aws) => ({
     'read which services there are',
     async ({ services, ...name }: ServicesName & { readonly services?: string }): Promise<string[]> => {
       const signal = Context.current().cancellationSignal;
-      const { recorded } = await readActiveGround(s3, name, signal);
+      const { recorded } = await readActiveZoneState(s3, name, signal);
       await checkBorders({ ec2, s3 }, name);
       const sent =
         services === undefined ? {} : await mustReadServices(s3, { bucket: name.bucket, services }, signal);

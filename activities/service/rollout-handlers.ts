@@ -6,7 +6,7 @@ import { instancesText, numbersOf } from '../../domain/services/state/instances.
 import { NAMESPACE, OPERATION_ANNOTATION, setName } from '../../domain/services/kubernetes/objects.ts';
 import { UNROUTED, withdrawPod } from '../cloud/kubernetes/pods.ts';
 import { differences } from '../cloud/aws/tags.ts';
-import type { Effect, EffectSettings } from '../runtime/handler-types.ts';
+import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
 import { mustNotBeFrozen, mustNotBeMissed } from './guards.ts';
 import { leftOf, podsFrom, retreat } from './scale-down.ts';
@@ -24,7 +24,7 @@ import {
   WITHDRAWING,
   type Cluster,
   type Pod,
-  type Set,
+  type StatefulSet,
 } from './stateful-sets.ts';
 import { routingOf } from './current-routing.ts';
 
@@ -32,10 +32,10 @@ type Plan = PlanOf<'service-generation'>;
 type Ref = RefOf<'service-generation'>;
 
 /** Its removal is what takes instances back that are announced already: see `retreat`. */
-export function serviceGenerationEffect(
+export function serviceGenerationHandler(
   access: ServicesAccess,
-  { pollMs }: Pick<EffectSettings, 'pollMs'>,
-): Effect<Plan, Ref> {
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
+): ResourceHandler<Plan, Ref> {
   return {
     async describe(plan, { owner, signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
@@ -81,10 +81,10 @@ export function serviceGenerationEffect(
 }
 
 /** Notes who lets a generation grow; `service.grow` starts the instances, and the removal takes them back. */
-export function serviceGrowthEffect(
+export function serviceGrowthHandler(
   access: ServicesAccess,
-  { pollMs }: Pick<EffectSettings, 'pollMs'>,
-): Effect<PlanOf<'service-growth'>, RefOf<'service-growth'>> {
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
+): ResourceHandler<PlanOf<'service-growth'>, RefOf<'service-growth'>> {
   return {
     async describe(plan, { owner, signal }) {
       const set = await readSet(connectCluster(access.kubernetes, signal), plan.service, plan.generation);
@@ -131,10 +131,10 @@ export function serviceGrowthEffect(
 
 type PlanInServiceWithdrawal = PlanOf<'service-withdrawal'>;
 
-export function serviceWithdrawalEffect(
+export function serviceWithdrawalHandler(
   access: ServicesAccess,
-  { pollMs }: Pick<EffectSettings, 'pollMs'>,
-): Effect<PlanInServiceWithdrawal, RefOf<'service-withdrawal'>> {
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
+): ResourceHandler<PlanInServiceWithdrawal, RefOf<'service-withdrawal'>> {
   return {
     async describe(plan, { owner, signal }) {
       const set = await readSet(connectCluster(access.kubernetes, signal), plan.service, plan.generation);
@@ -199,7 +199,7 @@ const notesOf = (plan: PlanInServiceWithdrawal) =>
  */
 async function callBack(
   cluster: Cluster,
-  set: Set,
+  set: StatefulSet,
   plan: PlanInServiceWithdrawal,
   { hosts, frozenSince }: Routing,
 ): Promise<string | undefined> {
@@ -223,10 +223,10 @@ function unreturned(plan: PlanInServiceWithdrawal, routing: Routing): string | u
 }
 
 /** Stops none that is still announced: it refuses, since only a plan in the wrong order asks for that. */
-export function serviceShrinkEffect(
+export function serviceShrinkHandler(
   access: ServicesAccess,
-  { pollMs }: Pick<EffectSettings, 'pollMs'>,
-): Effect<PlanOf<'service-shrink'>, RefOf<'service-shrink'>> {
+  { pollMs }: Pick<HandlerSettings, 'pollMs'>,
+): ResourceHandler<PlanOf<'service-shrink'>, RefOf<'service-shrink'>> {
   return {
     async describe(plan, { owner, signal }) {
       const set = await readSet(connectCluster(access.kubernetes, signal), plan.service, plan.generation);

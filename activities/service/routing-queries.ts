@@ -38,7 +38,7 @@ interface Drained {
 }
 
 /** Waits for what is announced of instances, and for what routers make of it. */
-export const serviceRoutingLooks = (access: ServicesAccess) => {
+export const serviceRoutingQueries = (access: ServicesAccess) => {
   const cluster = () => connectCluster(access.kubernetes, Context.current().cancellationSignal);
   const routed = (
     service: string,

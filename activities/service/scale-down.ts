@@ -6,7 +6,7 @@ import { draining } from './draining.ts';
 import { mustNotBeMissed } from './guards.ts';
 import type { Instances } from './instances.ts';
 import { routingOf } from './current-routing.ts';
-import { changeSet, listPods, madeBy, type Cluster, type Set } from './stateful-sets.ts';
+import { changeSet, listPods, madeBy, type Cluster, type StatefulSet } from './stateful-sets.ts';
 
 /** Instances that shall go: a whole generation, or those with its highest numbers. */
 export interface Retreat extends Instances {
@@ -16,11 +16,11 @@ export interface Retreat extends Instances {
 }
 
 /** How many instances of a set are left once those from a number on are gone. */
-export const leftOf = ({ first }: Pick<Set, 'first'>, going: Pick<Instances, 'first'>): number =>
+export const leftOf = ({ first }: Pick<StatefulSet, 'first'>, going: Pick<Instances, 'first'>): number =>
   going.first - first;
 
 /** Pods from a number on. Where all go, those with numbers of their own do, too. */
-export async function podsFrom(cluster: Cluster, set: Pick<Set, 'first'>, going: Instances) {
+export async function podsFrom(cluster: Cluster, set: Pick<StatefulSet, 'first'>, going: Instances) {
   const pods = await listPods(cluster, going.service, going.generation);
   return leftOf(set, going) === 0 ? pods : pods.filter(({ number }) => number >= going.first);
 }
@@ -35,7 +35,7 @@ export async function retreat(
   cluster: Cluster,
   access: ServicesAccess,
   plan: Retreat,
-  set: Set,
+  set: StatefulSet,
   pollMs: number,
 ): Promise<void> {
   const { service, keep, drainSeconds } = plan;

@@ -16,7 +16,7 @@ import { keepLooking } from './watch-changes.ts';
 import { changeSet, connectCluster, listSets, readSet, settledNotes } from './stateful-sets.ts';
 
 /** Starts what a service needs, and takes away what it, or a generation of it, has no more use for. */
-export const serviceActs = (access: ServicesAccess) => {
+export const serviceMutations = (access: ServicesAccess) => {
   const cluster = () => connectCluster(access.kubernetes, Context.current().cancellationSignal);
   return {
     /** Lets a generation grow, never the other way, so that a repeat harms nothing; until its instances run and are healthy. */

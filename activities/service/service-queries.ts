@@ -15,10 +15,10 @@ import type { Instances } from './instances.ts';
 import { isAt } from './routing.ts';
 import { connectCluster, listPods } from './stateful-sets.ts';
 import { routingOf } from './current-routing.ts';
-import { serviceGateLooks } from './metric-gate-queries.ts';
-import { serviceRoutingLooks } from './routing-queries.ts';
+import { serviceGateQueries } from './metric-gate-queries.ts';
+import { serviceRoutingQueries } from './routing-queries.ts';
 
-export const serviceLooks = (access: ServicesAccess) => ({
+export const serviceQueries = (access: ServicesAccess) => ({
   'service.look': asActivity(
     'look at a service',
     async ({ service }: { readonly service: string }): Promise<FoundService> =>
@@ -47,9 +47,9 @@ export const serviceLooks = (access: ServicesAccess) => ({
       });
     },
   ),
-  ...serviceGateLooks(access),
+  ...serviceGateQueries(access),
   ...serviceInstanceLooks(access),
-  ...serviceRoutingLooks(access),
+  ...serviceRoutingQueries(access),
 });
 
 const DELAY_MS = 1_000;

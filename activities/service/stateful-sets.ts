@@ -13,7 +13,7 @@ import { orNoObject } from '../cloud/kubernetes/errors.ts';
 import type { PodName } from '../cloud/kubernetes/pods.ts';
 
 /** A generation of a service as the API server has it. */
-export interface Set {
+export interface StatefulSet {
   readonly name: string;
   readonly uid: string;
   readonly generation: number;
@@ -43,7 +43,7 @@ const NOTES = [RETURNING, SHRUNK, GROWN, WITHDRAWING];
 export const noteOf = (note: string, { first }: { readonly first: number }): string => `${note}-${first}`;
 
 /** No undo finds its operation on the set any more. */
-export const settledNotes = ({ annotations }: Pick<Set, 'annotations'>): Annotations =>
+export const settledNotes = ({ annotations }: Pick<StatefulSet, 'annotations'>): Annotations =>
   Object.fromEntries(
     Object.keys(annotations)
       .filter((key) => NOTES.some((note) => key.startsWith(`${note}-`)))
@@ -67,7 +67,7 @@ export async function readSet(
   cluster: Cluster,
   service: string,
   generation: number,
-): Promise<Set | undefined> {
+): Promise<StatefulSet | undefined> {
   const name = setName(service, generation);
   const found = await orNoObject(cluster.apps.readNamespacedStatefulSet({ name, namespace: NAMESPACE }));
   return found && setOf(found);
@@ -77,7 +77,7 @@ export async function readSet(
 export async function listSets(
   cluster: Cluster,
   service?: string,
-): Promise<readonly (Set & { readonly service: string })[]> {
+): Promise<readonly (StatefulSet & { readonly service: string })[]> {
   const labelSelector = service === undefined ? SERVICE_LABEL : `${SERVICE_LABEL}=${service}`;
   const { items } = await cluster.apps.listNamespacedStatefulSet({ namespace: NAMESPACE, labelSelector });
   return items
@@ -85,7 +85,7 @@ export async function listSets(
     .toSorted((a, b) => a.first - b.first);
 }
 
-function setOf({ metadata, spec, status }: V1StatefulSet): Set {
+function setOf({ metadata, spec, status }: V1StatefulSet): StatefulSet {
   const { labels = {}, annotations = {} } = metadata ?? {};
   return {
     name: metadata?.name ?? '',
@@ -102,7 +102,7 @@ function setOf({ metadata, spec, status }: V1StatefulSet): Set {
   };
 }
 
-export const madeBy = ({ annotations }: Set): string | undefined => annotations[OPERATION_ANNOTATION];
+export const madeBy = ({ annotations }: StatefulSet): string | undefined => annotations[OPERATION_ANNOTATION];
 
 /** One patch, so that a crash leaves no half of it. */
 export async function changeSet(

@@ -8,7 +8,7 @@ import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { openEtcd } from '../cloud/etcd/client.ts';
 import { watchList } from '../cloud/kubernetes/client.ts';
 import { temporalNow } from '../runtime/clock.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
 
 /** Waits follow one another: the next one hears by the same watch. */
@@ -166,8 +166,8 @@ export const keepLooking = <T>(access: ServicesAccess, look: (isLast: boolean) =
 /** The same effect, waiting by many looks in one attempt. What it makes it makes only once it has nothing to wait for. */
 export const lookingOn = <Plan, Ref>(
   access: ServicesAccess,
-  effect: Effect<Plan, Ref>,
-): Effect<Plan, Ref> => ({
+  effect: ResourceHandler<Plan, Ref>,
+): ResourceHandler<Plan, Ref> => ({
   ...effect,
   create: (...args) => keepLooking(access, () => effect.create(...args)),
   complete: (ref, ...args) => keepLooking(access, async () => (await effect.complete?.(ref, ...args)) ?? ref),

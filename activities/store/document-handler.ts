@@ -5,7 +5,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { attemptOfObject, deleteVersion, ownsObject, putObject, readObject } from '../cloud/store/objects.ts';
 import { objectsInScope } from '../cloud/store/owned-objects.ts';
 import { leftoverOf } from '../cloud/aws/tags.ts';
-import type { Effect } from '../runtime/handler-types.ts';
+import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 /** Where sweeps look, since an effect's leftovers are asked for without a plan. */
 export interface StoreSettings {
@@ -14,10 +14,10 @@ export interface StoreSettings {
 }
 
 /** Its metadata say which step put it. */
-export const storeDocumentEffect = (
+export const storeDocumentHandler = (
   { s3 }: Pick<Clients, 's3'>,
   { bucket }: StoreSettings,
-): Effect<PlanOf<'store-document'>, RefOf<'store-document'>> => ({
+): ResourceHandler<PlanOf<'store-document'>, RefOf<'store-document'>> => ({
   async describe(plan, { owner, signal }) {
     const object = await readObject(s3, plan, signal);
     if (!object) return [];

@@ -33,7 +33,7 @@ export interface RecordWrite {
 }
 
 /** What operations leave in the zone store, and what they clear away there. */
-export const storeActs = (
+export const storeMutations = (
   { s3 }: Pick<Clients, 's3'>,
   { bucket: zoneStore }: Pick<ActivitySettings, 'bucket'>,
   texts = planStore(s3, zoneStore),

@@ -32,7 +32,7 @@ interface WatchWanted extends Pick<ZoneSpec, 'selfReplace'> {
 }
 
 /** What lives in Temporal for as long as a zone does, and is begun again where Temporal has forgotten it. */
-export const revivalActs = (
+export const revivalMutations = (
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,

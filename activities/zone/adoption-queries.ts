@@ -6,7 +6,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { readHolding } from '../cloud/store/locks.ts';
 import { readSchedules, readWatch } from '../cloud/store/schedules.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
-import type { Effects } from '../runtime/handler-types.ts';
+import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import { findLeftovers, leftOf } from './sweep-queries.ts';
@@ -18,9 +18,9 @@ export interface ZoneToAdopt {
   readonly remove: boolean;
 }
 
-export const adoptionLooks = (
+export const adoptionQueries = (
   { s3 }: Pick<Clients, 's3'>,
-  effects: Partial<Effects>,
+  effects: Partial<ResourceHandlers>,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
   /** What the zone store and AWS say of a zone that Temporal knows nothing of. */

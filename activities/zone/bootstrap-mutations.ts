@@ -11,7 +11,7 @@ const FOLDER = '/usr/share/zonewright/bootstrap';
 /** Not `admission.yaml`: it could refuse the pods of services that 0.1.0 started. */
 const FILES = ['operators.yaml', 'dns.yaml'];
 
-export const bootstrapActs = (access: KubernetesAccess) => ({
+export const bootstrapMutations = (access: KubernetesAccess) => ({
   /** Applies, from the border's own image, what a director of 0.1.0 did not: cluster DNS and the roles of users. */
   'cluster.bootstrap': asActivity('install cluster DNS', async ({ dnsIp }: { readonly dnsIp: string }) => {
     const api = objectsApi(access, Context.current().cancellationSignal);

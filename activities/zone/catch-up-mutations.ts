@@ -5,7 +5,7 @@
 import { parse } from '../../domain/input/parse.ts';
 import { resources, type PlanOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
-import type { Effects, EffectSettings } from '../runtime/handler-types.ts';
+import type { ResourceHandlers, HandlerSettings } from '../runtime/handler-types.ts';
 import { createOnce, removeAll } from '../runtime/handler-activities.ts';
 import { asActivity } from '../runtime/failures.ts';
 
@@ -18,7 +18,7 @@ export interface Some<K extends InEtcd = InEtcd> {
   readonly plans: readonly PlanOf<K>[];
 }
 
-export function catchUpActs(effects: Pick<Effects, InEtcd>, settings: EffectSettings) {
+export function catchUpMutations(effects: Pick<ResourceHandlers, InEtcd>, settings: HandlerSettings) {
   const each =
     (change: typeof createOnce | typeof removeAll) =>
     async ({ kind, owner, plans }: Some): Promise<void> => {

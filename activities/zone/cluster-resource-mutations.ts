@@ -17,7 +17,7 @@ const QUOTA = 'zonewright-no-claims';
 
 type Cluster = ReturnType<typeof connectKubernetes>;
 
-export const clusterMadeActs = (access: KubernetesAccess) => ({
+export const clusterMadeMutations = (access: KubernetesAccess) => ({
   /**
    * Has the controllers of a cluster delete what they have made in the account, which no manifest lists: load balancers, and volumes
    * that somebody has declared recreatable. Waits until it is gone.

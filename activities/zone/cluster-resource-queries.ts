@@ -5,7 +5,7 @@ import { claimOf, recreatableVolumes } from '../cloud/kubernetes/persistent-volu
 import { asActivity } from '../runtime/failures.ts';
 import type { NoInput } from '../iam/account-queries.ts';
 
-export const clusterMadeLooks = (access: KubernetesAccess) => ({
+export const clusterMadeQueries = (access: KubernetesAccess) => ({
   /** Volumes and load balancers that were made for what runs in the zone. */
   'cluster.made': asActivity(
     'look what the cluster has made',

@@ -8,10 +8,10 @@ import { manifestKey, mustBeActive, type ManifestEntry } from '../../domain/zone
 import type { Clients } from '../cloud/aws/clients.ts';
 import { mustReadManifest } from '../cloud/store/manifests.ts';
 import { contextOf } from '../runtime/handler-context.ts';
-import { idOf, type EffectContext, type Effects } from '../runtime/handler-types.ts';
+import { idOf, type HandlerContext, type ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
-import type { AnyEffect } from './sweep-queries.ts';
+import type { AnyHandler } from './sweep-queries.ts';
 
 export interface DriftPage {
   readonly compared: number;
@@ -25,9 +25,9 @@ const MOST = { differences: 20, lines: 4, characters: 160, atOnce: 10, ms: 20_00
 /** Keys are read by other workers, and what is inside a zone is for `zone health` to say. */
 const UNSEEN: readonly Kind[] = [...PKI_KINDS, ...ZONE_KINDS];
 
-export const driftLooks = (
+export const driftQueries = (
   { s3 }: Pick<Clients, 's3'>,
-  effects: Partial<Effects>,
+  effects: Partial<ResourceHandlers>,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
   /** Compares parts of a zone with AWS, by the same `describe` by which they were made and will be destroyed. */
@@ -43,7 +43,7 @@ export const driftLooks = (
       let next = from;
       for (const some of batchesOf(all.slice(from), MOST.atOnce)) {
         const found = some.map((part) =>
-          differenceOf(effects[part.kind] as AnyEffect, part, {
+          differenceOf(effects[part.kind] as AnyHandler, part, {
             ...contextOf(part.kind, part.owner),
             survey,
           }),
@@ -58,9 +58,9 @@ export const driftLooks = (
 });
 
 async function differenceOf(
-  effect: AnyEffect,
+  effect: AnyHandler,
   part: ManifestEntry,
-  context: EffectContext,
+  context: HandlerContext,
 ): Promise<Difference[]> {
   const { step, kind, owner, ref, former } = part;
   if (ref === undefined)

@@ -18,9 +18,9 @@ import {
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { instanceOf, unreadiness } from '../cloud/kubernetes/nodes.ts';
 import { asActivity } from '../runtime/failures.ts';
-import type { discoveryLooks } from '../service/discovery-queries.ts';
-import type { etcdMemberLooks } from '../etcd/member-queries.ts';
-import type { kubernetesLooks } from '../node/control-plane-queries.ts';
+import type { discoveryQueries } from '../service/discovery-queries.ts';
+import type { etcdMemberQueries } from '../etcd/member-queries.ts';
+import type { kubernetesQueries } from '../node/control-plane-queries.ts';
 
 export interface ClusterWatched {
   readonly directors: readonly Director[];
@@ -31,9 +31,9 @@ export interface ClusterWatched {
 }
 
 /** What operations wait for is what is asked here, once. */
-type Gates = ReturnType<typeof discoveryLooks> &
-  ReturnType<typeof etcdMemberLooks> &
-  ReturnType<typeof kubernetesLooks>;
+type Gates = ReturnType<typeof discoveryQueries> &
+  ReturnType<typeof etcdMemberQueries> &
+  ReturnType<typeof kubernetesQueries>;
 
 const EVERY_MS = 15_000;
 /** It ends before it would beat: each beat is a request that Temporal has to write down. */
@@ -41,7 +41,7 @@ const BEAT_MS = 3_600_000;
 const CLUSTER_NAME = 'kubernetes.default.svc.cluster.local';
 const ZONE_NAME = 'border.zone.local';
 
-export const healthLooks = (access: KubernetesAccess, gates: Gates) => ({
+export const healthQueries = (access: KubernetesAccess, gates: Gates) => ({
   /** Returns when the zone's health is another than is known. */
   'cluster.watch': asActivity(
     'look at the health of the zone',

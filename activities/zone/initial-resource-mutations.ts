@@ -58,7 +58,7 @@ async function sealedObjects(
 }
 
 /** @param s3 with the border's role, which may read the resources of its own zone */
-export const storedResourceActs = (
+export const storedResourceMutations = (
   access: KubernetesAccess,
   s3: S3Client,
   resourceSecrets?: ZoneAccess['resourceSecrets'],
@@ -86,7 +86,7 @@ export const storedResourceActs = (
   }),
 });
 
-export const initialResourceActs = (access: KubernetesAccess) => ({
+export const initialResourceMutations = (access: KubernetesAccess) => ({
   /** For plans without stages. Applies objects, one after the other; again is the same as once. Returns those that take a while to be ready. */
   'objects.apply': asActivity(
     'apply objects',

@@ -29,7 +29,7 @@ const PAGE_LENGTH = 26_000;
 const DELAY_MS = 2_000;
 
 /** What others rendered and sent: read where there are credentials, applied where the API server is reached. */
-export const renderedLooks = ({ s3 }: Pick<Clients, 's3'>) => ({
+export const renderedQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
   /** Some objects of what a zone begins with, compressed; `next` is the place of those that follow. */
   'resources.page': asActivity(
     'read initial resources',
@@ -65,7 +65,7 @@ export const renderedLooks = ({ s3 }: Pick<Clients, 's3'>) => ({
   ),
 });
 
-export const storedResourceLooks = (access: KubernetesAccess, s3: Clients['s3']) => ({
+export const storedResourceQueries = (access: KubernetesAccess, s3: Clients['s3']) => ({
   /** Waits until what a stage awaits is ready. Fails as soon as one of its jobs or pods has failed. */
   'resources.ready': asActivity('check objects', async (ref: StageRef) => {
     const { namespace, awaited } = await readStage(s3, ref);
@@ -83,7 +83,7 @@ export const storedResourceLooks = (access: KubernetesAccess, s3: Clients['s3'])
   }),
 });
 
-export const objectLooks = (access: KubernetesAccess) => ({
+export const objectQueries = (access: KubernetesAccess) => ({
   /** Waits until each of these objects is what it shall be; says which are not, and why. */
   'objects.ready': asActivity(
     'look at objects',

@@ -48,7 +48,7 @@ export interface ManifestNote extends ManifestChange {
 const signalOf = () => Context.current().cancellationSignal;
 
 /** A zone's manifest grows with the zone, so histories carry what changes, never the whole. */
-export const manifestActs = (
+export const manifestMutations = (
   { s3, route53 }: Pick<Clients, 's3' | 'route53'>,
   { dns }: Pick<ActivitySettings, 'dns'>,
 ) => {

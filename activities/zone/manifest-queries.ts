@@ -16,7 +16,7 @@ import { asActivity } from '../runtime/failures.ts';
 import { workerInstances } from '../../domain/zone/layout/pools.ts';
 
 /** What operations need of a zone's manifest; never the whole, which a history could not carry. */
-export const manifestLooks = ({ s3 }: Pick<Clients, 's3'>) => {
+export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
   const mustRead = (name: ObjectName) => mustReadManifest(s3, name, Context.current().cancellationSignal);
   return {
     /** Says before anything is made whether a new zone's manifest can be written: none is there, and this worker may. */

@@ -11,7 +11,7 @@ import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
-export const scheduleActs = (
+export const scheduleMutations = (
   { s3 }: { readonly s3: S3Client },
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,

@@ -12,16 +12,16 @@ import { fromCloudError } from '../cloud/aws/errors.ts';
 import { mayChange } from '../cloud/mutation-guard.ts';
 import { emptyFolders } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
-import type { Effects } from '../runtime/handler-types.ts';
-import { findLeftovers, leftOf, type AnyEffect, type Item, type Left, type Sweep } from './sweep-queries.ts';
+import type { ResourceHandlers } from '../runtime/handler-types.ts';
+import { findLeftovers, leftOf, type AnyHandler, type Item, type Left, type Sweep } from './sweep-queries.ts';
 import type { ActivitySettings } from '../settings.ts';
 
 /** Machines and gateways take a while to go; what is still there then is reported. */
 const REMOVAL_MS = 30_000;
 
-export const leftoversActs = (
+export const leftoversMutations = (
   { s3 }: Pick<Clients, 's3'>,
-  effects: Partial<Effects>,
+  effects: Partial<ResourceHandlers>,
   { pollMs, bucket }: Pick<ActivitySettings, 'pollMs' | 'bucket'>,
 ) => ({
   /** Removes everything that an operation or a zone left behind, from the last made to the first; answers what stays. */
@@ -52,7 +52,11 @@ function mustBeGone(left: readonly Left[]): void {
   throw new NotYet(`${left.length} things are left: ${named.join(', ')}`, 1_000);
 }
 
-async function removeAll(effects: Partial<Effects>, input: Sweep, pollMs: number): Promise<readonly Left[]> {
+async function removeAll(
+  effects: Partial<ResourceHandlers>,
+  input: Sweep,
+  pollMs: number,
+): Promise<readonly Left[]> {
   const signal = Context.current().cancellationSignal;
   const end = Date.now() + REMOVAL_MS;
   let items = await findLeftovers(effects, input, signal);
@@ -67,13 +71,13 @@ async function removeAll(effects: Partial<Effects>, input: Sweep, pollMs: number
 
 /** One pass in reverse order of dependence. What something else still blocks is left to the next pass. */
 async function removeOnce(
-  effects: Partial<Effects>,
+  effects: Partial<ResourceHandlers>,
   items: readonly Item[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, string>> {
   const problems = new Map<string, string>();
   for (const kind of kinds.toReversed()) {
-    const effect = effects[kind] as AnyEffect | undefined;
+    const effect = effects[kind] as AnyHandler | undefined;
     const ofKind = items.filter((item) => item.kind === kind);
     await pMap(
       ofKind,

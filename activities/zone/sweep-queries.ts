@@ -6,7 +6,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { readEnvironment } from '../cloud/store/environment.ts';
 import type { Leftover, SweepScope } from '../cloud/aws/found.ts';
 import { readManifest } from '../cloud/store/manifests.ts';
-import type { Effect, Effects } from '../runtime/handler-types.ts';
+import type { ResourceHandler, ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
@@ -38,12 +38,12 @@ export interface SweepResult {
   readonly againAfterMs: number;
 }
 
-export type AnyEffect = Effect<unknown, { readonly id: string }>;
+export type AnyHandler = ResourceHandler<unknown, { readonly id: string }>;
 export type Item = { readonly kind: Kind; readonly leftover: Leftover<{ readonly id: string }> };
 
-export const sweepLooks = (
+export const sweepQueries = (
   { s3 }: Pick<Clients, 's3'>,
-  effects: Partial<Effects>,
+  effects: Partial<ResourceHandlers>,
   settings: Omit<ActivitySettings, 'dns'>,
 ) => ({
   /** Everything that an operation or a zone left behind, in every kind. */
@@ -72,12 +72,12 @@ export const sweepLooks = (
 const GROWING: readonly Kind[] = ['instance', 'network-interface', 'data-volume', 'route-table'];
 
 export async function findLeftovers(
-  effects: Partial<Effects>,
+  effects: Partial<ResourceHandlers>,
   { scope, kept = [], only, steps, kinds: wanted = kinds }: Sweep,
   signal: AbortSignal,
 ): Promise<Item[]> {
   const list = async (kind: Kind): Promise<Item[]> => {
-    const effect = effects[kind] as AnyEffect | undefined;
+    const effect = effects[kind] as AnyHandler | undefined;
     if (!effect || effect.leftovers === 'with its parent') return [];
     return (await effect.leftovers(scope, { signal })).map((leftover) => ({ kind, leftover }));
   };

@@ -27,15 +27,15 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { mayChange } from '../cloud/mutation-guard.ts';
 import { scopeFilters } from '../cloud/aws/tags.ts';
 import { tagHostedZone } from '../dns/hosted-zone-handlers.ts';
-import type { Effects } from '../runtime/handler-types.ts';
+import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { findLeftovers, type AnyEffect } from './sweep-queries.ts';
+import { findLeftovers, type AnyHandler } from './sweep-queries.ts';
 
-export const amendActs = (effects: Partial<Effects>) => ({
+export const amendMutations = (effects: Partial<ResourceHandlers>) => ({
   /** Changes a part where it stands; answers what identifies it from now on. */
   'part.amend': asActivity('change a part', async ({ step, kind, ref, plan, former }: Amendment) => {
     const signal = Context.current().cancellationSignal;
-    const effect = effects[kind] as AnyEffect | undefined;
+    const effect = effects[kind] as AnyHandler | undefined;
     const { noun, plan: schema } = resources[kind];
     if (effect?.amend === undefined)
       throw new ZonewrightError('InvalidInput', `Cannot change "${step}": a ${noun} can only be replaced`);
@@ -48,9 +48,9 @@ const ELSEWHERE: readonly Kind[] = ['role', 'instance-profile', 'hosted-zone', '
 /** EC2 takes a thousand, and advises fewer. */
 const AT_ONCE = 200;
 
-export const tagActs = (
+export const tagMutations = (
   { ec2, iam, elb, route53 }: Pick<Clients, 'ec2' | 'iam' | 'elb' | 'route53'>,
-  effects: Partial<Effects>,
+  effects: Partial<ResourceHandlers>,
 ) => ({
   /** Changes tags of all that bears those of a zone; again is the same as once. */
   'zone.tagged': asActivity(

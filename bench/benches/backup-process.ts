@@ -1,7 +1,7 @@
 /** One backup in a process of its own, told on its input, as the worker of a zone makes it; says what that took. */
 import { readFileSync } from 'node:fs';
-import { backupActs } from '../../activities/etcd/backup-mutations.ts';
-import { backupsActs } from '../../activities/etcd/retention-mutations.ts';
+import { backupMutations } from '../../activities/etcd/backup-mutations.ts';
+import { backupsMutations } from '../../activities/etcd/retention-mutations.ts';
 import { connect, type ConnectionOptions } from '../../activities/cloud/aws/clients.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import type { ScratchSettings } from '../../activities/etcd/scratch.ts';
@@ -26,7 +26,7 @@ export interface BackupCost {
 
 const { access, store, scratch, bucket, backup } = JSON.parse(readFileSync(0, 'utf8')) as BackupTask;
 const { s3 } = connect(store);
-const acts = backupActs(access, { s3, scratch });
+const acts = backupMutations(access, { s3, scratch });
 const input = { bucket, folder: `zones/zone03/backups/${backup}/`, backup, lease: { none: backup } };
 
 const before = process.memoryUsage.rss();
@@ -38,7 +38,7 @@ const { user, system } = process.cpuUsage(cpu);
 const seconds = (performance.now() - began) / 1_000;
 clearInterval(timer);
 
-await inActivity(() => backupsActs({ s3 })['backup.settle']({ ...input, record }));
+await inActivity(() => backupsMutations({ s3 })['backup.settle']({ ...input, record }));
 
 const proving = performance.now();
 const { verdict } = await inActivity(() => acts['etcd.prove']({ ...input, operation: backup }));

@@ -7,11 +7,11 @@ import type { V1Pod } from '@kubernetes/client-node';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { NUMBER_LABEL, SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
-import { lastLines, type LogLine, type LogWish } from '../../domain/logs/logs.ts';
+import { lastLines, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
 import { linesOf } from './lines.ts';
 import type { Entry } from './credentials.ts';
 
-export interface InstanceLogWish extends LogWish {
+export interface InstanceLogOptions extends LogFilter {
   /** Number of the only one that is meant. */
   readonly instance?: number;
   /** What containers wrote before they were started again. */
@@ -38,7 +38,7 @@ const PODS = `/api/v1/namespaces/${NAMESPACE}/pods`;
 export async function instanceLogs(
   server: ApiServer,
   service: string,
-  wish: InstanceLogWish,
+  wish: InstanceLogOptions,
   tell: { readonly line: (line: LogLine) => void; readonly problem: (text: string) => void },
   signal: AbortSignal,
 ): Promise<void> {
@@ -84,7 +84,7 @@ interface Writer {
   readonly isRunning: boolean;
 }
 
-async function writersOf(ask: Ask, service: string, wish: InstanceLogWish): Promise<Writer[]> {
+async function writersOf(ask: Ask, service: string, wish: InstanceLogOptions): Promise<Writer[]> {
   const selector = encodeURIComponent(`${SERVICE_LABEL}=${service}`);
   const { items } = JSON.parse(await text(await ask(`${PODS}?labelSelector=${selector}`))) as {
     items: V1Pod[];
@@ -118,7 +118,7 @@ interface From {
   readonly since: string | undefined;
 }
 
-function pathOf({ pod, container }: Writer, wish: InstanceLogWish, { isFirst, since }: From): string {
+function pathOf({ pod, container }: Writer, wish: InstanceLogOptions, { isFirst, since }: From): string {
   const last = wish.grep === undefined ? lastLines(wish) : undefined;
   const wanted = {
     ...(wish.since === undefined ? {} : { sinceSeconds: String(Math.ceil(wish.since / 1_000)) }),

@@ -4,16 +4,16 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { untilTold } from '../until-told.ts';
 import { endOf } from './foreground.ts';
 import { linesOf } from './lines.ts';
-import { lastLines, type LogLine, type LogWish } from '../../domain/logs/logs.ts';
+import { lastLines, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
 import { shellLine, type Way } from './ssh.ts';
 
-export interface MachineLogWish extends LogWish {
+export interface MachineLogOptions extends LogFilter {
   /** `kubelet` */
   readonly unit?: string;
 }
 
 /** https://www.freedesktop.org/software/systemd/man/latest/journalctl.html */
-const commandOf = (wish: MachineLogWish): string[] => [
+const commandOf = (wish: MachineLogOptions): string[] => [
   'journalctl',
   '--no-pager',
   '--quiet',
@@ -29,7 +29,7 @@ const commandOf = (wish: MachineLogWish): string[] => [
 /** @throws {ClientError} when the machine cannot be read; ssh or the machine has said why */
 export async function machineLogs(
   { machine, sshArgs }: Way,
-  wish: MachineLogWish,
+  wish: MachineLogOptions,
   heard: (line: LogLine) => void,
 ): Promise<void> {
   const command = [...sshArgs, machine.machine, '--', shellLine(commandOf(wish))];

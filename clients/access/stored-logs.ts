@@ -2,7 +2,7 @@
 import { get, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { ClientError, EXIT } from '../../connections/errors.ts';
-import { lastLines, type LogLine, type LogWish } from '../../domain/logs/logs.ts';
+import { lastLines, type LogLine, type LogFilter } from '../../domain/logs/logs.ts';
 import { neededText } from '../../domain/logs/required-text.ts';
 import { POD_LOGS } from '../../domain/machines/kept-logs.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
@@ -21,7 +21,7 @@ export type Whose =
  */
 export async function keptLogs(
   address: string,
-  { whose, wish, machines }: { whose: Whose; wish: LogWish; machines?: ReadonlyMap<string, string> },
+  { whose, wish, machines }: { whose: Whose; wish: LogFilter; machines?: ReadonlyMap<string, string> },
   heard: (line: LogLine) => void,
   signal: AbortSignal,
 ): Promise<void> {
@@ -42,7 +42,7 @@ async function ask(url: string, signal: AbortSignal): Promise<IncomingMessage> {
 }
 
 /** https://docs.victoriametrics.com/victorialogs/querying/#http-api */
-function pathOf(whose: Whose, wish: LogWish): string {
+function pathOf(whose: Whose, wish: LogFilter): string {
   const query = queryOf(whose, wish);
   const since = wish.since === undefined ? undefined : `${Math.ceil(wish.since / 1_000)}s`;
   if (wish.follow) return `tail?${new URLSearchParams({ query, start_offset: since ?? '1m' }).toString()}`;
@@ -56,7 +56,7 @@ function pathOf(whose: Whose, wish: LogWish): string {
 const WITHOUT_HEAD = 'extract if (file:*) "<at> <_> <_> <_msg>"';
 
 /** https://docs.victoriametrics.com/victorialogs/logsql/ */
-function queryOf(whose: Whose, { grep }: LogWish): string {
+function queryOf(whose: Whose, { grep }: LogFilter): string {
   const fields = 'fields _time, _stream_id, at, file, _HOSTNAME, SYSLOG_IDENTIFIER, _msg';
   if (grep === undefined) return [streamsOf(whose), WITHOUT_HEAD, fields].join(' | ');
   const matches = `_msg:~${JSON.stringify(grep)}`;

@@ -5,7 +5,7 @@ import {
   targetsOf,
   type TargetGroup,
 } from '../../domain/services/state/metrics-targets.ts';
-import { readGround } from '../services/zone-state.ts';
+import { readZoneState } from '../services/zone-state.ts';
 import { lookAtDiscovery } from '../zones/inspect.ts';
 
 /**
@@ -15,7 +15,7 @@ import { lookAtDiscovery } from '../zones/inspect.ts';
  * older answer keeps that
  */
 export async function readTargets({ client, context }: Session, name: string): Promise<TargetGroup[]> {
-  const ground = await readGround(context, name);
+  const ground = await readZoneState(context, name);
   if (!followsInstances(ground)) return targetsOf(ground, {});
   const found = await lookAtDiscovery(client, ground.zone);
   if (found === undefined)

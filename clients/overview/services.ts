@@ -1,5 +1,5 @@
 import { instancesText } from '../../domain/services/state/instances.ts';
-import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { urlsOf } from '../../domain/services/state/urls.ts';
 import type { NodeState } from '../../domain/cluster.ts';
 
@@ -18,7 +18,7 @@ export interface ZoneService {
 }
 
 export function servicesOf(
-  ground: Pick<ServicesGround, 'recorded' | 'domain' | 'publicDomain'>,
+  ground: Pick<ZoneState, 'recorded' | 'domain' | 'publicDomain'>,
   nodes: readonly NodeState[] | undefined,
 ): ZoneService[] {
   const carried = nodes?.flatMap(({ instances }) => instances);

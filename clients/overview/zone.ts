@@ -15,7 +15,7 @@ import { backupsOf, retentionOf } from '../etcd/backups.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
 import { readZoneCertificates } from '../zones/certificates.ts';
 import { readEnvironment } from '../zones/environment.ts';
-import { readGroundIn } from '../services/zone-state.ts';
+import { readZoneStateIn } from '../services/zone-state.ts';
 import { diagnose, type Diagnosed } from './health.ts';
 import { lookAtZone } from '../zones/inspect.ts';
 import { machinesOf, machineStates, unseenMachines, withNodes, type MachineView } from '../zones/machines.ts';
@@ -67,7 +67,7 @@ export async function lookOver(context: ZonewrightContext, manifest: ZoneManifes
     await Promise.all([
       lookAtMachines(context, manifest, looking),
       looking.at('services', () =>
-        withAws(context, (aws) => readGroundIn(aws, context.store.bucket, manifest)),
+        withAws(context, (aws) => readZoneStateIn(aws, context.store.bucket, manifest)),
       ),
       looking.at('backups', () => Promise.all([backupsOf(context, zone), retentionOf(context, zone)])),
       looking.at('names', async () => ({

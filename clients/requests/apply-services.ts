@@ -8,18 +8,18 @@ import {
 import { withAws } from '../../connections/aws.ts';
 import { withRegistrations } from '../../domain/services/state/registrations.ts';
 import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
-import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
-import { mustKnow, readGround } from '../services/zone-state.ts';
+import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
+import { mustKnow, readZoneState } from '../services/zone-state.ts';
 import { sendServices } from '../services/send-services.ts';
 import { readServices } from '../services/read-services.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
 import { refuseServiceCredentials } from '../credentials-in-files.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import { rollOptionsOf, type RollWish } from './roll-options.ts';
+import { rollOptionsOf, type RollFlags } from './roll-options.ts';
 import type { Sources } from './sources.ts';
 import { withOldApplyFields } from '../terminal/deprecated-fields.ts';
 
-export interface ApplyWish extends RollWish {
+export interface ApplyOptions extends RollFlags {
   /** The only active zone without it. */
   readonly zone?: string;
   /** Also stops services that the file does not name. */
@@ -32,10 +32,10 @@ export interface ApplyWish extends RollWish {
 export async function prepareApplyServices(
   sources: Sources,
   file: string,
-  wish: ApplyWish,
+  wish: ApplyOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
   const services = await readServices(file);
-  const ground = await readGround(sources.context, wish.zone, 'ApplyServices');
+  const ground = await readZoneState(sources.context, wish.zone, 'ApplyServices');
   refuseServiceCredentials(services, ground.recorded, file, sources.progress);
   const known = { ...ground.recorded, ...services };
   for (const service of wish.only ?? []) mustKnow(known, service, `${ground.zone} or "${file}"`);
@@ -50,9 +50,9 @@ export async function prepareServiceRemoval(
   sources: Sources,
   name: string,
   service: string,
-  wish: RollWish,
+  wish: RollFlags,
 ): Promise<OperationRequest<'ApplyServices'>> {
-  const ground = await readGround(sources.context, name, 'ApplyServices');
+  const ground = await readZoneState(sources.context, name, 'ApplyServices');
   mustKnow(ground.recorded, service, ground.zone);
   const { zone, domain } = ground;
   const named = { id: `remove-${zone}-${service}`, question: `Remove ${service} from ${domain}?` };
@@ -61,9 +61,9 @@ export async function prepareServiceRemoval(
 
 function requestApply(
   { context }: Sources,
-  ground: ServicesGround,
+  ground: ZoneState,
   services: ServicesSpec,
-  { prune = false, only, ...wish }: ApplyWish,
+  { prune = false, only, ...wish }: ApplyOptions,
   named: { readonly id: string; readonly question: string },
 ): OperationRequest<'ApplyServices'> {
   const options = rollOptionsOf(wish);

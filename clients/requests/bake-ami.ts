@@ -8,7 +8,7 @@ import { operationRequest, type OperationRequest, type ResultOf } from './reques
 import type { Sources } from './sources.ts';
 import { withOldBakeFields } from '../terminal/deprecated-fields.ts';
 
-export interface BakeWishes extends Builder {
+export interface BakeOptions extends Builder {
   /** Id or name of the AMI for recipes that name none; that of the context without it. */
   readonly source?: string;
   /** Version of the Kubernetes tools, in place of the recipe's. */
@@ -23,7 +23,7 @@ export interface BakeWishes extends Builder {
 export async function prepareBakeAmi(
   sources: Sources,
   folder: string,
-  { source = sources.context.sourceImage, instanceType, availabilityZone, kubernetes }: BakeWishes = {},
+  { source = sources.context.sourceImage, instanceType, availabilityZone, kubernetes }: BakeOptions = {},
 ): Promise<OperationRequest<'BakeAmi'>> {
   if (kubernetes !== undefined) parse(supportedKubernetesVersion, kubernetes, '--kubernetes');
   const { context, tool: resolveTool, progress: onProgress } = sources;

@@ -11,7 +11,7 @@ import { findZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 import { clusterMadeIn, endingLines } from './zone-ending.ts';
-import { readGroundIn } from '../services/zone-state.ts';
+import { readZoneStateIn } from '../services/zone-state.ts';
 
 /** @throws {ClientError} when there is no such zone, it is destroyed already, or the names of the environment lead to it */
 export async function prepareDestroyZone(
@@ -50,7 +50,7 @@ export async function prepareDestroyZone(
 
 /** A zone whose record is damaged can still be destroyed. */
 const servicesIn = (context: ZonewrightContext, manifest: ZoneManifest): Promise<string[]> =>
-  withAws(context, (aws) => readGroundIn(aws, context.store.bucket, manifest)).then(
+  withAws(context, (aws) => readZoneStateIn(aws, context.store.bucket, manifest)).then(
     ({ recorded }) => Object.keys(recorded).toSorted(),
     (error: Error) => [`unknown (${error.message})`],
   );

@@ -7,7 +7,7 @@ import { activeZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
 
-export interface BackupWish {
+export interface BackupOptions {
   /** Rules that the zone shall have from now on; it keeps those that are not said. */
   readonly rules?: Partial<Retention>;
   /** Interval of the schedule that it is for. */
@@ -22,7 +22,7 @@ export interface BackupWish {
 export async function prepareEtcdBackup(
   { context }: Sources,
   name: string,
-  { rules = {}, everyMs }: BackupWish = {},
+  { rules = {}, everyMs }: BackupOptions = {},
 ): Promise<OperationRequest<'EtcdBackupRestore'>> {
   const { zone, environment, domain } = await activeZone(name, context);
   const [backups, now] = await Promise.all([backupsOf(context, zone), retentionOf(context, zone)]);

@@ -7,7 +7,7 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { backupsOf, chooseBackup } from '../etcd/backups.ts';
-import { readGroundIn } from '../services/zone-state.ts';
+import { readZoneStateIn } from '../services/zone-state.ts';
 import { duration } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { mustHaveBordersFor, mustHaveUsableImage } from '../zones/releases.ts';
@@ -58,7 +58,7 @@ async function servicesLines(
   manifest: ZoneManifest,
   { startedAt }: Backup,
 ): Promise<string[]> {
-  const found = await withAws(context, (aws) => readGroundIn(aws, context.store.bucket, manifest)).catch(
+  const found = await withAws(context, (aws) => readZoneStateIn(aws, context.store.bucket, manifest)).catch(
     (error: Error) => error,
   );
   if (found instanceof Error) return [`services  unknown (${found.message})`];

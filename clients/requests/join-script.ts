@@ -30,7 +30,7 @@ import { joinedText } from './node-join.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 
-export interface ScriptWish {
+export interface ScriptOptions {
   readonly address?: string;
   readonly via?: string;
   /** Folder for the script; `join-<zone>-<machine>` without it. */
@@ -47,7 +47,7 @@ const LONGEST_MS = 2 * HOUR;
 export async function prepareJoinScript(
   { context, progress }: Sources,
   zone: string,
-  { address, via, out, machine, expires = HOUR / 2 }: ScriptWish,
+  { address, via, out, machine, expires = HOUR / 2 }: ScriptOptions,
 ): Promise<OperationRequest<'NodeJoin'>> {
   const [token, expiresAt] = [randomBytes(32).toString('hex'), new Date(Date.now() + expires).toISOString()];
   const id = HOST_ID.prefix + randomBytes(HOST_ID.digits / 2).toString('hex');

@@ -2,7 +2,7 @@ import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { labelsText, planLabels, wantedLabels, type LabelPlan } from '../../domain/zone/operations/label.ts';
-import { readGroundIn } from '../services/zone-state.ts';
+import { readZoneStateIn } from '../services/zone-state.ts';
 import { table } from '../terminal/output.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { findMachine } from '../zones/machines.ts';
@@ -27,7 +27,7 @@ export async function prepareLabelNode(
   await mustHaveBordersFor(context, manifest, { type: 'LabelNode' });
   const { bucket } = context.store;
   const { machine } = findMachine(manifest, name);
-  const ground = await withAws(context, (aws) => readGroundIn(aws, bucket, manifest));
+  const ground = await withAws(context, (aws) => readZoneStateIn(aws, bucket, manifest));
   const plan = planLabels(manifest, ground, { machine, labels });
   const { environment, domain, hash, admission: _, ...document } = plan;
   return operationRequest({

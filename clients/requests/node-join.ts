@@ -19,7 +19,7 @@ import { mustHaveBordersFor } from '../zones/releases.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
 
-export interface JoinWish {
+export interface JoinOptions {
   readonly role: string;
   readonly pool?: number;
   /** Which slot; the lowest free one without it. */
@@ -36,7 +36,7 @@ export interface JoinWish {
 export async function prepareNodeJoins(
   sources: Sources,
   zone: string,
-  wish: JoinWish,
+  wish: JoinOptions,
 ): Promise<OperationRequest<'NodeJoin'>[]> {
   const request = joinOf(wish);
   const prices = await readPrices(sources.context.prices);
@@ -90,14 +90,14 @@ export async function mustHaveRoom(
 export async function prepareNodeJoin(
   sources: Sources,
   zone: string,
-  wish: Omit<JoinWish, 'count'>,
+  wish: Omit<JoinOptions, 'count'>,
 ): Promise<OperationRequest<'NodeJoin'>> {
   const [request] = await prepareNodeJoins(sources, zone, wish);
   if (request === undefined) throw new Error('Cannot plan the join of a machine');
   return request;
 }
 
-function joinOf({ role, pool, machine, count = 1 }: JoinWish): JoinRequest {
+function joinOf({ role, pool, machine, count = 1 }: JoinOptions): JoinRequest {
   const known = JOINING_ROLES.find((one) => one === role);
   const issues: InputIssue[] = [];
   if (known === undefined)

@@ -14,7 +14,7 @@ import { isHost } from '../../domain/hosts.ts';
 import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import { withBlockingBudgets } from '../terminal/deprecated-fields.ts';
 
-export interface RemoveWish {
+export interface RemoveOptions {
   /** Deletes pods, too, that nobody makes anew elsewhere. */
   readonly force?: boolean;
   /** Also when it is the last of its role. */
@@ -27,7 +27,7 @@ export async function prepareNodeRemove(
   sources: Sources,
   zone: string,
   name: string,
-  wish: RemoveWish,
+  wish: RemoveOptions,
 ): Promise<OperationRequest<'NodeRemove'>> {
   const { plan, state } = await planned(sources, zone, name, wish);
   // What the node carries is asked from inside the zone.
@@ -58,7 +58,7 @@ async function planned(
   { context }: Sources,
   zone: string,
   name: string,
-  { force = false, last = false }: RemoveWish,
+  { force = false, last = false }: RemoveOptions,
 ): Promise<{ readonly plan: RemovePlan; readonly state: MachineState }> {
   const manifest = await findZone(zone, context);
   await mustHaveBordersFor(context, manifest, { type: 'NodeRemove' });

@@ -8,12 +8,12 @@ import { lookAtNode } from '../zones/inspect.ts';
 import { findMachine, machineStates } from '../zones/machines.ts';
 import { mustHaveBordersFor } from '../zones/releases.ts';
 import { joinedText, joinText, mustBeOffered, mustHaveRoom } from './node-join.ts';
-import { removalText, removedText, type RemoveWish } from './node-remove.ts';
+import { removalText, removedText, type RemoveOptions } from './node-remove.ts';
 import { takenOverText } from './update-plan.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 
-export interface ReplaceWish extends Omit<RemoveWish, 'last'> {
+export interface ReplaceOptions extends Omit<RemoveOptions, 'last'> {
   readonly pool?: number;
 }
 
@@ -22,7 +22,7 @@ export async function prepareNodeReplace(
   sources: Sources,
   zone: string,
   name: string,
-  { pool, force = false, drainDeadline }: ReplaceWish,
+  { pool, force = false, drainDeadline }: ReplaceOptions,
 ): Promise<OperationRequest<'NodeReplace'>> {
   const { context } = sources;
   const [manifest, prices] = [await activeZone(zone, context), await readPrices(context.prices)];

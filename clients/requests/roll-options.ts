@@ -2,7 +2,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema, type RollOptions } from '../../domain/services/plan/roll.ts';
 
 /** How a roll goes about it, as people say it; durations in milliseconds. */
-export interface RollWish {
+export interface RollFlags {
   readonly batch?: number | string;
   /** How long the new ones must hold out before the old are forgotten. */
   readonly soak?: number;
@@ -14,7 +14,7 @@ export interface RollWish {
 }
 
 /** @throws {InvalidInput} */
-export const rollOptionsOf = ({ batch, soak, giveUp }: RollWish): RollOptions =>
+export const rollOptionsOf = ({ batch, soak, giveUp }: RollFlags): RollOptions =>
   parse(
     rollOptionsSchema,
     {

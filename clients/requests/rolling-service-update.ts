@@ -3,16 +3,16 @@ import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { endpointsIn } from '../../domain/services/spec/endpoints.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { mustKnow, readGround } from '../services/zone-state.ts';
+import { mustKnow, readZoneState } from '../services/zone-state.ts';
 import { readServices, withImages } from '../services/read-services.ts';
 import { readRevisions, revisionBefore } from '../services/revisions.ts';
 import { refuseServiceCredentials } from '../credentials-in-files.ts';
 import type { OperationRequest } from './request.ts';
-import type { RollWish } from './roll-options.ts';
+import type { RollFlags } from './roll-options.ts';
 import { requestChange } from './service-change.ts';
 import type { Sources } from './sources.ts';
 
-export interface UpdateWish extends RollWish {
+export interface RollingUpdateOptions extends RollFlags {
   /** Takes the service as this file has it; as it runs without one. */
   readonly file?: string;
   /** Each `<image>`, or `<container>=<image>`. */
@@ -26,11 +26,11 @@ export async function prepareRollingUpdate(
   sources: Sources,
   name: string,
   service: string,
-  wish: UpdateWish,
+  wish: RollingUpdateOptions,
 ): Request {
   // What is wrong in the file is said first, whoever can be reached.
   const file = await servicesOfFile(service, wish);
-  const ground = await readGround(sources.context, name, 'RollingServiceUpdate');
+  const ground = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const recorded = mustKnow(ground.recorded, service, ground.zone);
   refuseServiceCredentials(file ?? {}, ground.recorded, wish.file ?? '', sources.progress);
   const given = file && endpointsIn(ground, file)[service];
@@ -43,9 +43,9 @@ export async function prepareRestart(
   sources: Sources,
   name: string,
   service: string,
-  wish: RollWish,
+  wish: RollFlags,
 ): Request {
-  const ground = await readGround(sources.context, name, 'RollingServiceUpdate');
+  const ground = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const { spec } = mustKnow(ground.recorded, service, ground.zone);
   return requestChange(sources, ground, { service, spec, restart: true }, wish);
 }
@@ -61,9 +61,9 @@ export async function prepareScale(
   name: string,
   service: string,
   count: string,
-  wish: RollWish,
+  wish: RollFlags,
 ): Request {
-  const ground = await readGround(sources.context, name, 'RollingServiceUpdate');
+  const ground = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const { spec } = mustKnow(ground.recorded, service, ground.zone);
   const { num_instances } = parse(
     serviceSchema.pick({ num_instances: true }),
@@ -85,9 +85,9 @@ export async function prepareRollback(
   sources: Sources,
   name: string,
   service: string,
-  { to, ...wish }: RollWish & { readonly to?: number },
+  { to, ...wish }: RollFlags & { readonly to?: number },
 ): Request {
-  const ground = await readGround(sources.context, name, 'RollingServiceUpdate');
+  const ground = await readZoneState(sources.context, name, 'RollingServiceUpdate');
   const revisions = await readRevisions(sources.context, ground, service);
   const { spec } = revisionBefore(revisions, ground, service, to);
   return requestChange(sources, ground, { service, spec }, wish);
@@ -96,7 +96,7 @@ export async function prepareRollback(
 /** The service as a file has it; absent without one. */
 async function servicesOfFile(
   service: string,
-  { file, image }: UpdateWish,
+  { file, image }: RollingUpdateOptions,
 ): Promise<ServicesSpec | undefined> {
   if (file !== undefined) return { [service]: mustKnow(await readServices(file), service, `"${file}"`) };
   if (image !== undefined) return undefined;

@@ -3,17 +3,17 @@ import {
   changeRequest,
   changeText,
   mustChange,
-  wishHash,
-  type ServiceWish,
+  queuedChangeHash,
+  type DesiredService,
 } from '../../domain/services/plan/change.ts';
 import { changesText } from '../../domain/services/plan/difference.ts';
 import { definitionsOf, mustBeFree } from '../../domain/services/plan/free-names.ts';
-import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { withRegistrations } from '../../domain/services/state/registrations.ts';
-import { withoutEffect } from '../../domain/services/kubernetes/shape.ts';
+import { withoutHandler } from '../../domain/services/kubernetes/shape.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
-import { rollOptionsOf, type RollWish } from './roll-options.ts';
+import { rollOptionsOf, type RollFlags } from './roll-options.ts';
 import type { Sources } from './sources.ts';
 import { withOldChangeFields } from '../terminal/deprecated-fields.ts';
 
@@ -22,9 +22,9 @@ type Request = OperationRequest<'RollingServiceUpdate'>;
 /** What was recorded is changed as it is: files alone are judged by the rules of this version. */
 export async function requestChange(
   sources: Sources,
-  ground: ServicesGround,
-  wanted: Omit<ServiceWish, 'options'>,
-  how: RollWish,
+  ground: ZoneState,
+  wanted: Omit<DesiredService, 'options'>,
+  how: RollFlags,
 ): Promise<Request> {
   const { context } = sources;
   const { zone, domain, environment, recorded } = ground;
@@ -35,7 +35,7 @@ export async function requestChange(
   const wish = { ...wanted, options, spec: given[service] ?? wanted.spec };
   const plan = mustChange(changeRequest(ground, wish, recorded[service]));
   mustBeFree(zone, { [service]: plan.definition }, definitionsOf(recorded));
-  const notes = withoutEffect(service, wish.spec);
+  const notes = withoutHandler(service, wish.spec);
   const request = operationRequest({
     type: 'RollingServiceUpdate',
     id: `roll-${zone}-${service}`,
@@ -52,16 +52,16 @@ export async function requestChange(
 /** The same request behind the roll that is at work, where one is. */
 async function behindOther(
   { temporal, progress }: Sources,
-  { zone, recorded }: ServicesGround,
+  { zone, recorded }: ZoneState,
   request: Request,
-  wish: ServiceWish,
-  { supersede = false }: RollWish,
+  wish: DesiredService,
+  { supersede = false }: RollFlags,
 ): Promise<Request> {
   const { rollAtWork, superseding } = await import('./concurrent-roll.ts');
   const first = await rollAtWork(await temporal(), request.id);
   if (first === undefined) return request;
   const { service, spec } = wish;
-  const hash = wishHash(zone, wish);
+  const hash = queuedChangeHash(zone, wish);
   const images = spec.containers.map(({ image }) => image).join(', ') || 'its unit';
   const queued = operationRequest({
     ...request,

@@ -75,8 +75,8 @@ async function drainedBy(
 ): Promise<string[]> {
   const going = moves.flatMap(({ remove }) => (remove?.role === 'worker' ? [remove.machine] : []));
   if (going.length === 0) return [];
-  const { readGroundIn } = await import('../services/zone-state.ts');
-  const { recorded } = await readGroundIn(aws, bucket, manifest);
+  const { readZoneStateIn } = await import('../services/zone-state.ts');
+  const { recorded } = await readZoneStateIn(aws, bucket, manifest);
   return Object.entries(recorded).flatMap(([service, { placement }]) =>
     placement === undefined || going.some((machine) => machine in placement.nodes) ? [service] : [],
   );

@@ -3,14 +3,14 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { duration } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { planUpgrade, type UpgradeGround, type UpgradePlan } from '../../domain/upgrade.ts';
+import { planUpgrade, type UpgradeState, type UpgradePlan } from '../../domain/upgrade.ts';
 import { mustBeRecreatable, type ClusterMade } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { zoneFactsSchema } from '../../domain/zone/layout/facts.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { unseenText, type StillLed } from '../../domain/zone/dns/live-records.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
-import { readGroundIn } from '../services/zone-state.ts';
+import { readZoneStateIn } from '../services/zone-state.ts';
 import { namesLedTo, recordSetsOf } from '../zones/environment.ts';
 import { activeZone } from '../zones/find-zone.ts';
 import { firstFree } from '../zones/index-of-zone.ts';
@@ -22,7 +22,7 @@ import { operationRequest, type OperationRequest, type ResultOf } from './reques
 import type { Sources } from './sources.ts';
 import { clusterMadeIn, endingLines } from './zone-ending.ts';
 
-export interface UpgradeWish {
+export interface UpgradeOptions {
   /** The new zone; without it as the old one. */
   readonly file?: string;
   /** Id of an image that it has instead of its file's. */
@@ -39,7 +39,7 @@ const LOOKS = 3;
 export async function prepareUpgradeZone(
   sources: Sources,
   name: string,
-  { file, image, soak = SOAK_MS, loseVolumes = false }: UpgradeWish,
+  { file, image, soak = SOAK_MS, loseVolumes = false }: UpgradeOptions,
 ): Promise<OperationRequest<'UpgradeZone'>> {
   const { context } = sources;
   const { bucket } = context.store;
@@ -53,11 +53,11 @@ export async function prepareUpgradeZone(
   }
   const creation = await requestCreation(sources, read, where);
   const inCluster = await (loseVolumes ? clusterMadeIn : mustLoseNothing)(sources, manifest.zone);
-  const old = await withAws(context, async (aws): Promise<UpgradeGround & Seen> => {
+  const old = await withAws(context, async (aws): Promise<UpgradeState & Seen> => {
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await recordSetsOf(aws, hostedZoneId);
     const led = await namesLedTo(aws, context, manifest);
-    return { manifest, ground: await readGroundIn(aws, bucket, manifest), sets, led, inCluster };
+    return { manifest, ground: await readZoneStateIn(aws, bucket, manifest), sets, led, inCluster };
   });
   const { names = [] } = context.environment;
   const wish = { bucket, names, soakMs: soak, loseVolumes };
@@ -77,7 +77,7 @@ type Wish = Pick<OperationRequest<'UpgradeZone'>['input'], 'bucket' | 'loseVolum
 };
 
 function requestOf(
-  old: UpgradeGround & Seen,
+  old: UpgradeState & Seen,
   creation: OperationRequest<'CreateZone'>,
   wish: Wish,
 ): OperationRequest<'UpgradeZone'> {

@@ -26,7 +26,7 @@ import {
   type StoredSecret,
 } from '../../domain/services/state/secret-versions.ts';
 import { SEALING_KEY } from '../../domain/store/keys.ts';
-import { readGrounds } from '../services/zone-state.ts';
+import { readZoneStates } from '../services/zone-state.ts';
 
 export const secretNames = (context: ZonewrightContext): Promise<string[]> =>
   withAws(context, async (aws) => {
@@ -88,7 +88,7 @@ export const setSecret = (
 
 /** Versions that instances in any active zone may have. */
 async function versionsInUse(context: ZonewrightContext, name: string): Promise<ReadonlySet<string>> {
-  const services = (await readGrounds(context)).flatMap(({ recorded }) => Object.values(recorded));
+  const services = (await readZoneStates(context)).flatMap(({ recorded }) => Object.values(recorded));
   const secrets = services.flatMap(secretsOf).filter((one) => one.name === name);
   return new Set(secrets.flatMap(({ version }) => version ?? []));
 }

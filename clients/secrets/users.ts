@@ -4,7 +4,7 @@ import { gateSecretNames } from '../../domain/services/state/gate-secrets.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import { signInSecret } from '../../domain/zone/spec/sign-in.ts';
-import { readGrounds } from '../services/zone-state.ts';
+import { readZoneStates } from '../services/zone-state.ts';
 import { secretNames } from './store.ts';
 import type { OnUnreadable } from '../../domain/store/formats.ts';
 
@@ -13,7 +13,7 @@ export async function usersOfSecrets(
   context: ZonewrightContext,
   onUnreadable?: OnUnreadable,
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  const uses = (await readGrounds(context, onUnreadable)).flatMap(({ zone, hasSignIn, recorded }) => [
+  const uses = (await readZoneStates(context, onUnreadable)).flatMap(({ zone, hasSignIn, recorded }) => [
     ...(hasSignIn ? [{ name: signInSecret(zone), user: `the router of ${zone}` }] : []),
     ...Object.entries(recorded).flatMap(([service, one]) =>
       [...new Set([...secretsOf(one).map(({ name }) => name), ...gateSecretNames([one.spec])])].map(

@@ -5,7 +5,7 @@ import {
   revisionsSchema,
   type Revision,
 } from '../../domain/services/state/revisions.ts';
-import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -19,7 +19,7 @@ import { mustKnow } from './zone-state.ts';
  */
 export async function readRevisions(
   context: ZonewrightContext,
-  { zone, zoneCreatedAt, recorded }: ServicesGround,
+  { zone, zoneCreatedAt, recorded }: ZoneState,
   service: string,
 ): Promise<readonly Revision[]> {
   const object = { bucket: context.store.bucket, key: revisionsKey(zone, service) };
@@ -37,7 +37,7 @@ export async function readRevisions(
  */
 export function revisionBefore(
   revisions: readonly Revision[],
-  { recorded }: Pick<ServicesGround, 'recorded'>,
+  { recorded }: Pick<ZoneState, 'recorded'>,
   service: string,
   to: number | undefined,
 ): Revision {

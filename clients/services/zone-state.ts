@@ -4,7 +4,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readDocument } from '../../connections/zone-store.ts';
 import type { OperationType } from '../../domain/operations.ts';
-import { groundOf, type ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf, type ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { servicesRecordKey, servicesRecordSchema } from '../../domain/services/state/record.ts';
 import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
@@ -17,11 +17,11 @@ import { mustHaveBordersFor } from '../zones/releases.ts';
  * @param operation that is being planned: the zone's borders must be able to serve it
  * @throws {ClientError} when there is no such zone, or it is not active
  */
-export async function readGround(
+export async function readZoneState(
   context: ZonewrightContext,
   zone: string | undefined,
   operation?: OperationType,
-): Promise<ServicesGround> {
+): Promise<ZoneState> {
   return withAws(context, async (aws) => {
     const { bucket } = context.store;
     const manifests = await (zone === undefined
@@ -29,34 +29,34 @@ export async function readGround(
       : listManifestsFor(aws, bucket, zone));
     const manifest = pick(manifests, zone);
     if (operation !== undefined) await mustHaveBordersFor(context, manifest, { type: operation });
-    return readGroundIn(aws, bucket, manifest);
+    return readZoneStateIn(aws, bucket, manifest);
   });
 }
 
 /** Grounds of all active zones. @param onUnreadable see `listManifests` */
-export const readGrounds = (
+export const readZoneStates = (
   context: ZonewrightContext,
   onUnreadable?: OnUnreadable,
-): Promise<ServicesGround[]> =>
+): Promise<ZoneState[]> =>
   withAws(context, async (aws) => {
     const { bucket } = context.store;
     const manifests = (await listManifests(aws, bucket, onUnreadable)).filter(
       ({ state }) => state === 'active',
     );
     const grounds = await Promise.all(
-      manifests.map((manifest) => skipUnreadable(readGroundIn(aws, bucket, manifest), onUnreadable)),
+      manifests.map((manifest) => skipUnreadable(readZoneStateIn(aws, bucket, manifest), onUnreadable)),
     );
     return grounds.filter((ground) => ground !== undefined);
   });
 
 /** The ground of a zone whose manifest was read already. */
-export async function readGroundIn(
+export async function readZoneStateIn(
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
   manifest: ZoneManifest,
-): Promise<ServicesGround> {
+): Promise<ZoneState> {
   const key = servicesRecordKey(manifest.zone);
-  return groundOf(manifest, await readDocument(aws, { bucket, key }, servicesRecordSchema, 'record'));
+  return zoneStateOf(manifest, await readDocument(aws, { bucket, key }, servicesRecordSchema, 'record'));
 }
 
 function pick(manifests: readonly ZoneManifest[], zone: string | undefined): ZoneManifest {

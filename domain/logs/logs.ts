@@ -8,7 +8,7 @@ export interface LogLine {
   readonly text: string;
 }
 
-export interface LogWish {
+export interface LogFilter {
   /** Also what comes, until it is ended. */
   readonly follow?: true;
   /** Of this many milliseconds. */
@@ -23,7 +23,7 @@ export interface LogWish {
 const LAST = 100;
 
 /** @returns how many lines of what is there are wanted, the last ones; undefined for all */
-export const lastLines = ({ tail, since, grep }: LogWish): number | undefined =>
+export const lastLines = ({ tail, since, grep }: LogFilter): number | undefined =>
   tail ?? (since === undefined && grep === undefined ? LAST : undefined);
 
 /**

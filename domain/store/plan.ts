@@ -9,7 +9,7 @@ export const planInput = ({ again = false }: { readonly again?: boolean }): stri
   again ? 'plan-input-again' : 'plan-input';
 
 /** Hash of all that a plan was made from. */
-export const groundsKey = (operation: string): string => `${operationFolder(operation)}plan-grounds.txt`;
+export const planSourcesKey = (operation: string): string => `${operationFolder(operation)}plan-grounds.txt`;
 
 /** Where a part of a plan stands in it, such as `['rolls', 17]`; nowhere is all of it. */
 export type PlanPath = readonly (string | number)[];

@@ -5,9 +5,9 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { after, before, suite, test } from 'node:test';
-import { accessActs } from '../../activities/pki/access-mutations.ts';
+import { accessMutations } from '../../activities/pki/access-mutations.ts';
 import { versionsBelow, readObject } from '../../activities/cloud/store/objects.ts';
-import { authorityEffect } from '../../activities/pki/authority-handler.ts';
+import { authorityHandler } from '../../activities/pki/authority-handler.ts';
 import { proofOf } from '../../clients/access/credentials.ts';
 import { PROVES, type AccessRequest, type Pass, type People } from '../../domain/access.ts';
 import { ADMIN, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-front.ts';
@@ -38,7 +38,7 @@ suite('access for people', () => {
     cloud = await startCloud();
     bucket = await cloud.bucket('zone-store');
     alice = new STSClient({ region: REGION, endpoint: cloud.front.url, credentials: ADMIN });
-    const authorities = effectRunner('authority', authorityEffect(cloud.clients, { bucket }));
+    const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
     for (const profile of ['kubernetes', 'ssh-hosts', 'ssh-people']) {
       const plan = { bucket, prefix: 'zones/zone03/pki', profile, zone: 'zone03.prod.example.com' };
       await authorities.create({ owner: someOwner(`pki/${profile}`), plan });
@@ -50,7 +50,7 @@ suite('access for people', () => {
   });
 
   const grant = (request: AccessRequest, people: People | undefined = PEOPLE): Promise<Pass> =>
-    inActivity(() => accessActs(cloud.clients, { bucket, people })['access.grant'](request));
+    inActivity(() => accessMutations(cloud.clients, { bucket, people })['access.grant'](request));
 
   /** A session of a role, as people have who sign in to AWS. */
   async function sessionOf(name: string): Promise<STSClient> {

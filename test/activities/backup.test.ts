@@ -9,12 +9,12 @@ import {
   ListMultipartUploadsCommand,
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
-import { backupActs } from '../../activities/etcd/backup-mutations.ts';
-import { backupsActs } from '../../activities/etcd/retention-mutations.ts';
+import { backupMutations } from '../../activities/etcd/backup-mutations.ts';
+import { backupsMutations } from '../../activities/etcd/retention-mutations.ts';
 import { storeOf } from '../../activities/cloud/store/backups.ts';
 import { connectEtcd } from '../../activities/cloud/etcd/client.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
-import { etcdBackupEffect, snapshotCopyEffect } from '../../activities/etcd/backup-handlers.ts';
+import { etcdBackupHandler, snapshotCopyHandler } from '../../activities/etcd/backup-handlers.ts';
 import { withRestored, withScratchFolder } from '../../activities/etcd/scratch.ts';
 import { readSnapshot } from '../../activities/etcd/snapshot.ts';
 import { hashAt, keysAt, readingMs } from '../../activities/etcd/state.ts';
@@ -45,12 +45,12 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     await cloud?.stop();
   });
 
-  const acts = () => backupActs(etcd.access, { s3: cloud.clients.s3, scratch: etcd.scratch });
+  const acts = () => backupMutations(etcd.access, { s3: cloud.clients.s3, scratch: etcd.scratch });
   const inputOf = (name: string) => ({ bucket, folder: `zones/zone03/backups/${name}/`, backup: name });
   const take = (name: string, attempt?: Attempt): Promise<SnapshotRecord> =>
     inActivity(() => acts()['etcd.snapshot'](inputOf(name)), attempt);
   const settle = (record: SnapshotRecord) =>
-    inActivity(() => backupsActs(cloud.clients)['backup.settle']({ ...inputOf(record.backup), record }));
+    inActivity(() => backupsMutations(cloud.clients)['backup.settle']({ ...inputOf(record.backup), record }));
   async function backup(name: string, attempt?: Attempt): Promise<SnapshotRecord> {
     const record = await take(name, attempt);
     await settle(record);
@@ -107,7 +107,7 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
   });
 
   test("the copy for a fresh director is put once, and never over somebody else's", async () => {
-    const effect = snapshotCopyEffect(cloud.clients, { bucket });
+    const effect = snapshotCopyHandler(cloud.clients, { bucket });
     const copies = effectRunner('snapshot-copy', effect);
     const { key, versionId, sha256, bytes } = good;
     const machine = { roleId: 'AROA1', instanceId: 'i-1', storePrefix: '' };
@@ -190,7 +190,10 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
       for (let n = 0; n < 900; n++) await other.client.put(`key-${n}`).value('of another zone');
       const { scratch } = other;
       const takeOther = async (name: string) => {
-        const { 'etcd.snapshot': snapshot } = backupActs(other.access, { s3: cloud.clients.s3, scratch });
+        const { 'etcd.snapshot': snapshot } = backupMutations(other.access, {
+          s3: cloud.clients.s3,
+          scratch,
+        });
         const record = await inActivity(() => snapshot(inputOf(name)));
         await settle(record);
         return record;
@@ -324,7 +327,9 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
 
   test('nothing healthy to take it from: it waits and says of each member why', async () => {
     const nobody = { ...etcd.access, endpoints: ['https://127.0.0.1:1'] };
-    const fromNobody = backupActs(nobody, { s3: cloud.clients.s3, scratch: etcd.scratch })['etcd.snapshot'];
+    const fromNobody = backupMutations(nobody, { s3: cloud.clients.s3, scratch: etcd.scratch })[
+      'etcd.snapshot'
+    ];
     await assert.rejects(
       inActivity(() => fromNobody(inputOf('nobody'))),
       { type: 'NotYet', message: /waiting for etcd at https:\/\/127.0.0.1:1/ },
@@ -360,14 +365,14 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
       withPin(withRules(record, { last: 0, hourly: 0, daily: 0, weekly: 0 }), 'b', pin),
     );
     const retain = () =>
-      inActivity(() => backupsActs(cloud.clients)['backup.retain']({ bucket, zone: 'zone05' }));
+      inActivity(() => backupsMutations(cloud.clients)['backup.retain']({ bucket, zone: 'zone05' }));
     assert.deepEqual(await retain(), { removed: ['a', 'c'] });
     assert.deepEqual(await states(), proven);
     await assert.rejects(
       changeRetention(store, 'zone05', (record) => withPin(record, 'a', pin)),
       /it is being removed/,
     );
-    const effect = etcdBackupEffect(cloud.clients, { bucket });
+    const effect = etcdBackupHandler(cloud.clients, { bucket });
     const undo = effect.remove({ id: backupFolder('zone05', 'b') }, undefined, { signal } as never);
     await assert.rejects(undo, /"b": alice has pinned it/);
     await changeRetention(store, 'zone05', (record) => withoutPin(record, 'b'));
@@ -394,7 +399,7 @@ suite('backups of etcd, with a real etcd and a real S3 server', () => {
     const ended = `${etcd.scratch.folder}-ended`;
     writeFileSync(ended, '#!/bin/sh\nkill -TERM $$\n', { mode: 0o755 });
     for (const other of [{ etcd: ended }, { etcdutl: ended }, { etcdutl: '/nonexistent' }]) {
-      const proving = backupActs(etcd.access, {
+      const proving = backupMutations(etcd.access, {
         s3: cloud.clients.s3,
         scratch: { ...etcd.scratch, ...other },
       })['etcd.prove'];

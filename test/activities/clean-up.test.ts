@@ -6,7 +6,7 @@ import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { putObject } from '../../activities/cloud/store/objects.ts';
-import { vpcEffect } from '../../activities/network/vpc-handlers.ts';
+import { vpcHandler } from '../../activities/network/vpc-handlers.ts';
 import { createActivities, createTemporalActivities } from '../../activities/index.ts';
 import { findRecord } from '../../clients/operations/records.ts';
 import { bakeWorkflowId } from '../../domain/image/bake.ts';
@@ -144,7 +144,7 @@ suite('cleaning up after operations that were cut off', () => {
   });
 
   test('what Temporal has forgotten is named, and removed where its record says that nobody wants it', async () => {
-    const runner = effectRunner('vpc', vpcEffect(cloud.clients));
+    const runner = effectRunner('vpc', vpcHandler(cloud.clients));
     const outcomes = { 'bake-a.00000000': 'rolled back', 'bake-b.00000000': 'kept', 'bake-c.00000000': '' };
     for (const [operation, outcome] of Object.entries(outcomes)) {
       const { zone: _none, ...owner } = { ...someOwner('network'), environment: 'test', operation };

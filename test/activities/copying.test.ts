@@ -3,7 +3,7 @@ import { GetObjectCommand, ListMultipartUploadsCommand, PutObjectCommand } from 
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { snapshotCopyEffect } from '../../activities/etcd/backup-handlers.ts';
+import { snapshotCopyHandler } from '../../activities/etcd/backup-handlers.ts';
 import { BUMP_METADATA } from '../../domain/machine-config.ts';
 import { QUICK } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -34,13 +34,13 @@ test('a snapshot that is too large for one call is copied in parts, once, and no
     storePrefix: '',
   };
   const { signal } = new AbortController();
-  const inOneCall = snapshotCopyEffect({ s3 }, { bucket }).create(plan, { tags: {}, signal } as never);
+  const inOneCall = snapshotCopyHandler({ s3 }, { bucket }).create(plan, { tags: {}, signal } as never);
   await assert.rejects(inOneCall, {
     name: 'InvalidRequest',
     message: /larger than the maximum allowable size for a copy source: 6291456/,
   });
 
-  const effect = snapshotCopyEffect({ s3 }, { bucket }, 5 * MIB);
+  const effect = snapshotCopyHandler({ s3 }, { bucket }, 5 * MIB);
   const copies = effectRunner('snapshot-copy', effect);
   const input = { owner: someOwner('snapshot'), plan };
   const ref = await copies.create(input);

@@ -6,7 +6,7 @@ import { createSocket } from 'node:dgram';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { dnsLooks } from '../../activities/dns/dns-queries.ts';
+import { dnsQueries } from '../../activities/dns/dns-queries.ts';
 import { nameZone } from '../../clients/zones/naming.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { decodeMessage, encodeQuery } from '../../connections/dns-message.ts';
@@ -56,7 +56,7 @@ suite('DNS checks', () => {
   });
 
   const lookup = () => new DnsLookup({ resolvers: [`127.0.0.1:${port}`], port });
-  const checks = () => dnsLooks({ dns: lookup(), pollMs: 10 });
+  const checks = () => dnsQueries({ dns: lookup(), pollMs: 10 });
   const delegated = (nameServers: readonly string[]) =>
     inActivity(() => checks()['dns.delegated']({ domain: 'zone03.prod.example.com', nameServers }));
 

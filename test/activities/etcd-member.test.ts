@@ -1,13 +1,13 @@
 /** Members of a real etcd join as learners, are promoted and leave; each step is one life of the same cluster. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { etcdMemberActs } from '../../activities/etcd/member-mutations.ts';
+import { etcdMemberMutations } from '../../activities/etcd/member-mutations.ts';
 import { examineMembers, withEtcd } from '../../activities/cloud/etcd/members.ts';
 import { connectEtcd, dialMembers, etcdOf } from '../../activities/cloud/etcd/client.ts';
 import { permitsOf } from '../../activities/cloud/fences.ts';
-import { etcdMemberEffect, etcdVoterEffect } from '../../activities/etcd/member-handlers.ts';
-import { acting } from '../../activities/runtime/wrappers.ts';
-import { etcdMemberLooks } from '../../activities/etcd/member-queries.ts';
+import { etcdMemberHandler, etcdVoterHandler } from '../../activities/etcd/member-handlers.ts';
+import { asMutations } from '../../activities/runtime/wrappers.ts';
+import { etcdMemberQueries } from '../../activities/etcd/member-queries.ts';
 import type { MemberOf } from '../../domain/resources/etcd-member.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { openEtcdCluster, type EtcdCluster, type Place } from './etcd-cluster.ts';
@@ -31,10 +31,11 @@ suite('members of etcd', { timeout: 180_000 }, () => {
 
   const place = (slot: number): Place => etcd.places[slot]!;
   const of = () => etcdOf({ kubernetes: etcd.access });
-  const checks = () => etcdMemberLooks(of());
-  const remove = (slot: number) => inActivity(() => etcdMemberActs(of())['etcd.remove'](named(place(slot))));
-  const member = () => effectRunner('etcd-member', etcdMemberEffect(of()));
-  const voter = () => effectRunner('etcd-voter', etcdVoterEffect(of(), SETTINGS));
+  const checks = () => etcdMemberQueries(of());
+  const remove = (slot: number) =>
+    inActivity(() => etcdMemberMutations(of())['etcd.remove'](named(place(slot))));
+  const member = () => effectRunner('etcd-member', etcdMemberHandler(of()));
+  const voter = () => effectRunner('etcd-voter', etcdVoterHandler(of(), SETTINGS));
   const named = ({ name, peerUrl }: Place): MemberOf => ({ cluster: 'kubernetes', name, peerUrl });
   const beside = (...slots: number[]) =>
     Object.fromEntries(slots.map(place).map(({ name, peerUrl }) => [name, peerUrl]));
@@ -132,7 +133,7 @@ suite('members of etcd', { timeout: 180_000 }, () => {
     assert.equal(await word(), 'V0 V1 r');
     const stale = { zone: 'zone03', epoch: 1, number: 7, operation: 'remove-zone03-director-2' };
     const permits = permitsOf(async () => ({ ...stale, number: 8, operation: 'another' }));
-    const fenced = acting(etcdMemberActs(of()), permits);
+    const fenced = asMutations(etcdMemberMutations(of()), permits);
     await assert.rejects(
       inActivity(() => fenced['etcd.remove']({ ...named(place(2)), lease: stale })),
       { type: 'Fenced', message: /has lost its lease on zone "zone03"/ },

@@ -7,12 +7,12 @@ import type { Clients } from '../../activities/cloud/aws/clients.ts';
 import { fenceReader, permitsOf } from '../../activities/cloud/fences.ts';
 import {
   createActivities,
-  createLooks,
+  createQueries,
   createPkiActivities,
   createTemporalActivities,
 } from '../../activities/index.ts';
 import type { ActivitySettings } from '../../activities/settings.ts';
-import { createZoneActivities, createZoneLooks } from '../../activities/zone.ts';
+import { createZoneActivities, createZoneQueries } from '../../activities/zone.ts';
 import type { Lease } from '../../domain/lock/fence.ts';
 
 export type Activity = (input: object) => Promise<unknown>;
@@ -33,7 +33,7 @@ export function everyActivity(clients: Clients, settings: ActivitySettings) {
     ...createTemporalActivities(clients, {} as Client, settings),
     ...createZoneActivities(access, { ...settings, permits }),
   };
-  const looks = { ...createLooks(clients, {}, settings), ...createZoneLooks(access) };
+  const looks = { ...createQueries(clients, {}, settings), ...createZoneQueries(access) };
   const isLook = ([name]: [string, unknown]) => name in looks || /\.(describe|ready)$/.test(name);
   const entries = Object.entries(all) as [string, Activity][];
   return {

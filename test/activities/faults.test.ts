@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
-import type { Effect, EffectInput } from '../../activities/runtime/handler-types.ts';
-import { createAwsEffects } from '../../activities/index.ts';
+import type { ResourceHandler, HandlerInput } from '../../activities/runtime/handler-types.ts';
+import { createAwsHandlers } from '../../activities/index.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import type { FaultEffect } from '../../sandbox/aws/proxy/faults.ts';
 import { ADMIN, REGION } from '../sandbox/aws-front.ts';
@@ -49,12 +49,12 @@ interface Case {
 suite('effects when the call that creates fails', { concurrency: 4 }, () => {
   let cloud: Cloud;
   let clients: Clients;
-  let effects: Record<string, Effect<unknown, { readonly id: string }>>;
+  let effects: Record<string, ResourceHandler<unknown, { readonly id: string }>>;
   const known: Record<string, string> = {};
 
   const make = async (kind: Kind, plan: unknown) => {
     const runner = effectRunner(kind, effects[kind] as never, settings) as unknown as Runner;
-    return (await persist(runner, { owner: someOwner(kind), plan } as EffectInput)).id;
+    return (await persist(runner, { owner: someOwner(kind), plan } as HandlerInput)).id;
   };
 
   before(async () => {
@@ -66,7 +66,7 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
     });
     const bucket = await cloud.bucket('zone-store');
-    effects = createAwsEffects(clients, { bucket }) as never;
+    effects = createAwsHandlers(clients, { bucket }) as never;
     known['bucket'] = bucket;
     known['vpcId'] = await make('vpc', { cidr: '10.7.0.0/16' });
     const { vpcId = '' } = known;
@@ -230,7 +230,7 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
       for (const [at, [name, faults]] of Object.entries(FAULTS).entries()) {
         await context.test(name, async () => {
           const runner = effectRunner(kind, effects[kind] as never, settings) as unknown as Runner;
-          const input = { owner: someOwner(kind), plan: plan(at + 1) } as EffectInput;
+          const input = { owner: someOwner(kind), plan: plan(at + 1) } as HandlerInput;
           for (const effect of faults)
             await cloud.front.fault({ match: { service, action, params, times: 1 }, effect });
           const ref = await persist(runner, input);
@@ -282,7 +282,7 @@ suite('effects when the call that creates fails', { concurrency: 4 }, () => {
   for (const [kind, action, code, plan] of JOINS) {
     test(`however long it takes until an earlier ${action} is seen, it is waited for`, async () => {
       const runner = effectRunner(kind, effects[kind] as never, settings) as unknown as Runner;
-      const input = { owner: someOwner(kind), plan: plan() } as EffectInput;
+      const input = { owner: someOwner(kind), plan: plan() } as HandlerInput;
       const effect = { kind: 'error', code, when: 'before' } as const;
       await cloud.front.fault({ match: { service: 'ec2', action, times: 2 }, effect });
       const age = 2 * settings.consistencyWindowMs;

@@ -3,7 +3,7 @@ import { after, before, suite, test } from 'node:test';
 import { fenceReader, permitsOf } from '../../activities/cloud/fences.ts';
 import { readHolding, writeHolding } from '../../activities/cloud/store/locks.ts';
 import { readObject, versionsBelow } from '../../activities/cloud/store/objects.ts';
-import { storeDocumentEffect } from '../../activities/store/document-handler.ts';
+import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { effectRunner, SETTINGS, someOwner } from './run-effect.ts';
@@ -32,7 +32,7 @@ suite('fences', () => {
     return writeHolding(cloud.clients.s3, bucket, holding, seen, signal);
   };
   const documents = () => {
-    const effect = storeDocumentEffect(cloud.clients, { bucket });
+    const effect = storeDocumentHandler(cloud.clients, { bucket });
     const readFence = fenceReader(cloud.clients.s3, bucket);
     return effectRunner('store-document', effect, { ...SETTINGS, permits: permitsOf(readFence) });
   };
@@ -88,7 +88,7 @@ suite('fences', () => {
       assert.match(error.message, /its fence is gone/);
       return isFenced(error);
     });
-    const effect = storeDocumentEffect(cloud.clients, { bucket });
+    const effect = storeDocumentHandler(cloud.clients, { bucket });
     const blind = effectRunner('store-document', effect, { ...SETTINGS, permits: permitsOf(undefined) });
     await assert.rejects(blind.create(inputOf('zone3', 1)), /this worker cannot read fences/);
   });

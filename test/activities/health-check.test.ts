@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { CreateHostedZoneCommand, CreateReusableDelegationSetCommand } from '@aws-sdk/client-route-53';
 import { recordSetsOf } from '../../activities/cloud/aws/record-sets.ts';
-import { environmentNamesEffect, healthCheckEffect } from '../../activities/dns/record-handlers.ts';
+import { environmentNamesHandler, healthCheckHandler } from '../../activities/dns/record-handlers.ts';
 import type { RecordSet } from '../../sandbox/aws/route53/store.ts';
 import { answeredOf } from '../../sandbox/dns/weights.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -25,7 +25,7 @@ suite('names that are shared', () => {
   after(() => cloud.stop());
 
   test('a health check is made once, found by its owner, and deleted twice', async () => {
-    const effect = healthCheckEffect(cloud.clients);
+    const effect = healthCheckHandler(cloud.clients);
     const checks = effectRunner('health-check', effect);
     const input = { owner: someOwner('check'), plan: { domain: `border.zone03.${DOMAIN}`, port: 80 } };
     const ref = await checks.create(input);
@@ -42,7 +42,7 @@ suite('names that are shared', () => {
   });
 
   test('one record becomes two with weights, and one again', async () => {
-    const names = effectRunner('environment-names', environmentNamesEffect(cloud.clients));
+    const names = effectRunner('environment-names', environmentNamesHandler(cloud.clients));
     const to = (zone: string, weight?: number) => ({
       name: `*.${DOMAIN}`,
       type: 'CNAME' as const,

@@ -4,8 +4,8 @@ import { ListHostedZonesCommand } from '@aws-sdk/client-route-53';
 import { GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { createAwsEffects } from '../../activities/index.ts';
-import type { Effect, EffectInput } from '../../activities/runtime/handler-types.ts';
+import { createAwsHandlers } from '../../activities/index.ts';
+import type { ResourceHandler, HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { faster, PROFILES, type Profile } from '../../sandbox/aws/proxy/profiles.ts';
 import { clientSettings, refusal, until, instanceCredentials } from '../sandbox/aws-front.ts';
@@ -19,11 +19,11 @@ const settings = { consistencyWindowMs: hostile.windowMs, pollMs: 50 };
 // Policies are looked at before they are seen and after.
 const PROFILE: Profile = { ...hostile, delays: { ...hostile.delays, policyMs: 5_000 } };
 
-type AnyRunner = Runner & { readonly ready: (input: EffectInput) => Promise<void> };
+type AnyRunner = Runner & { readonly ready: (input: HandlerInput) => Promise<void> };
 
 suite('effects in a hostile account', () => {
   let cloud: Cloud;
-  let effects: Record<string, Effect<never, never>>;
+  let effects: Record<string, ResourceHandler<never, never>>;
   const made: (() => Promise<void>)[] = [];
 
   const runnerOf = (kind: Kind) =>
@@ -31,18 +31,18 @@ suite('effects in a hostile account', () => {
   /** As an operation makes a step: created, waited for, undone in the end. */
   const make = async (kind: Kind, plan: object): Promise<{ readonly id: string }> => {
     const runner = runnerOf(kind);
-    const input = { owner: someOwner(kind), plan } as EffectInput;
+    const input = { owner: someOwner(kind), plan } as HandlerInput;
     // By its id, once there is one: reads may not see it yet.
     const one: { known?: { readonly id: string } } = {};
-    made.push(() => untilSettled(() => runner.delete({ ...input, ...one } as EffectInput)));
+    made.push(() => untilSettled(() => runner.delete({ ...input, ...one } as HandlerInput)));
     const known = (one.known = await persist(runner, input));
-    await untilSettled(() => runner.ready({ ...input, known } as EffectInput));
+    await untilSettled(() => runner.ready({ ...input, known } as HandlerInput));
     return known;
   };
 
   before(async () => {
     cloud = await startCloud(PROFILE);
-    effects = createAwsEffects(cloud.clients, { bucket: await cloud.bucket('store') }) as never;
+    effects = createAwsHandlers(cloud.clients, { bucket: await cloud.bucket('store') }) as never;
   });
   after(() => cloud.stop());
 

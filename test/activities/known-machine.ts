@@ -2,8 +2,8 @@
 import { CreateSecurityGroupCommand, CreateSubnetCommand, CreateVpcCommand } from '@aws-sdk/client-ec2';
 import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
-import { instanceEffect } from '../../activities/machine/instance-handlers.ts';
-import { instanceProfileEffect, roleEffect } from '../../activities/iam/role-handlers.ts';
+import { instanceHandler } from '../../activities/machine/instance-handlers.ts';
+import { instanceProfileHandler, roleHandler } from '../../activities/iam/role-handlers.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
@@ -30,12 +30,12 @@ export async function knownMachines(
   const { ec2 } = cloud.clients;
   const manifest = activeZone({ ...changes, zone });
   const name = `${manifest.domain}-${role}`;
-  const runner = effectRunner('role', roleEffect(cloud.clients));
+  const runner = effectRunner('role', roleHandler(cloud.clients));
   const { id: roleId } = await runner.create({
     owner: someOwner('role'),
     plan: { roleName: name, statements: [] },
   });
-  const profiles = effectRunner('instance-profile', instanceProfileEffect(cloud.clients));
+  const profiles = effectRunner('instance-profile', instanceProfileHandler(cloud.clients));
   await profiles.create({ owner: someOwner('profile'), plan: { profileName: name, roleName: name } });
   const { Vpc } = await ec2.send(new CreateVpcCommand({ CidrBlock: '172.16.0.0/16' }));
   const subnet = { VpcId: Vpc?.VpcId ?? '', CidrBlock: '172.16.0.0/17' };
@@ -50,7 +50,7 @@ export async function knownMachines(
   note(roleStep(role), 'role', { id: roleId });
   for (let slot = 0; slot < count; slot++) {
     const { privateIp } = placeMachine(manifest.spec, role, slot);
-    const instances = effectRunner('instance', instanceEffect(cloud.clients));
+    const instances = effectRunner('instance', instanceHandler(cloud.clients));
     const input = {
       owner: someOwner('instance'),
       plan: {

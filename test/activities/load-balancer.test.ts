@@ -2,9 +2,9 @@
 import { DeleteListenerCommand, DeleteLoadBalancerCommand } from '@aws-sdk/client-elastic-load-balancing-v2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { tagActs } from '../../activities/zone/update-mutations.ts';
+import { tagMutations } from '../../activities/zone/update-mutations.ts';
 import { BalancedPorts, targetsOf } from '../../activities/cloud/aws/load-balancer-ports.ts';
-import { createAwsEffects } from '../../activities/index.ts';
+import { createAwsHandlers } from '../../activities/index.ts';
 import { findLeftovers } from '../../activities/zone/sweep-queries.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { borderRanges } from '../../domain/zone/layout/addresses.ts';
@@ -16,7 +16,7 @@ const { signal } = new AbortController();
 
 suite('a load balancer', () => {
   let cloud: Cloud;
-  let effects: ReturnType<typeof createAwsEffects>;
+  let effects: ReturnType<typeof createAwsHandlers>;
   let plan: PlanOf<'load-balancer'>;
   const make = async (kind: keyof typeof effects, planned: object, tags = {}) =>
     (
@@ -34,7 +34,7 @@ suite('a load balancer', () => {
 
   before(async () => {
     cloud = await startCloud();
-    effects = createAwsEffects(cloud.clients, { bucket: await cloud.bucket('store') });
+    effects = createAwsHandlers(cloud.clients, { bucket: await cloud.bucket('store') });
     const [cidr, availabilityZone] = ['172.16.0.0/26', cloud.zoneA];
     const vpcId = await make('vpc', { cidr });
     await make('internet-gateway', { vpcId });
@@ -119,7 +119,7 @@ suite('a load balancer', () => {
     assert.equal((await own()).filter((item) => item.tags['team'] === 'a').length, 6);
     for (const changes of [{ team: 'b' }, { old: null }])
       await inActivity(() =>
-        tagActs(cloud.clients, effects)['zone.tagged']({
+        tagMutations(cloud.clients, effects)['zone.tagged']({
           zone: 'zone03',
           environment: 'prod.example.com',
           tags: changes,

@@ -21,17 +21,17 @@ import { GetObjectCommand } from '@aws-sdk/client-s3';
 import { keepConsole } from '../../activities/image/bake-mutations.ts';
 import { tagList } from '../../activities/cloud/aws/tags.ts';
 import {
-  elasticIpAssociationEffect,
-  elasticIpEffect,
-  networkInterfaceEffect,
+  elasticIpAssociationHandler,
+  elasticIpHandler,
+  networkInterfaceHandler,
 } from '../../activities/network/address-handlers.ts';
-import { imageEffect, imageVerificationEffect } from '../../activities/image/image-handlers.ts';
-import { dataVolumeEffect, instanceEffect } from '../../activities/machine/instance-handlers.ts';
-import { IAM_PATH, instanceProfileEffect, roleEffect } from '../../activities/iam/role-handlers.ts';
-import { internetGatewayEffect } from '../../activities/network/vpc-handlers.ts';
+import { imageHandler, imageVerificationHandler } from '../../activities/image/image-handlers.ts';
+import { dataVolumeHandler, instanceHandler } from '../../activities/machine/instance-handlers.ts';
+import { IAM_PATH, instanceProfileHandler, roleHandler } from '../../activities/iam/role-handlers.ts';
+import { internetGatewayHandler } from '../../activities/network/vpc-handlers.ts';
 import { stepToken } from '../../activities/runtime/handler-context.ts';
-import { imageLooks } from '../../activities/image/image-queries.ts';
-import { instanceLooks } from '../../activities/machine/machine-queries.ts';
+import { imageQueries } from '../../activities/image/image-queries.ts';
+import { instanceQueries } from '../../activities/machine/machine-queries.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { until } from '../sandbox/aws-front.ts';
@@ -55,13 +55,13 @@ suite('effects of machines', () => {
     const { ec2 } = cloud.clients;
     const VpcId = (await ec2.send(new CreateVpcCommand({ CidrBlock: '10.8.0.0/16' }))).Vpc?.VpcId ?? '';
     const { Subnet } = await ec2.send(new CreateSubnetCommand({ VpcId, CidrBlock: '10.8.0.0/24' }));
-    const gateways = effectRunner('internet-gateway', internetGatewayEffect(cloud.clients));
+    const gateways = effectRunner('internet-gateway', internetGatewayHandler(cloud.clients));
     await gateways.create({ owner: someOwner('igw'), plan: { vpcId: VpcId } });
     const group = new CreateSecurityGroupCommand({ VpcId, GroupName: 'machines', Description: 'test' });
     const { GroupId } = await ec2.send(group);
-    const role = effectRunner('role', roleEffect(cloud.clients));
+    const role = effectRunner('role', roleHandler(cloud.clients));
     await role.create({ owner: someOwner('role'), plan: { roleName: 'machine', statements: [] } });
-    const profile = effectRunner('instance-profile', instanceProfileEffect(cloud.clients));
+    const profile = effectRunner('instance-profile', instanceProfileHandler(cloud.clients));
     const profilePlan = { profileName: 'machine', roleName: 'machine' };
     await profile.create({ owner: someOwner('profile'), plan: profilePlan });
     plan = {
@@ -80,7 +80,7 @@ suite('effects of machines', () => {
   after(() => cloud.stop());
 
   test('a role that a crash left without its policy is adopted and gets it', async () => {
-    const effect = roleEffect(cloud.clients);
+    const effect = roleHandler(cloud.clients);
     const role = effectRunner('role', effect);
     const statements = [
       {
@@ -111,7 +111,7 @@ suite('effects of machines', () => {
   });
 
   test('a role of that name with our tags but another path is neither adopted nor deleted', async () => {
-    const role = effectRunner('role', roleEffect(cloud.clients));
+    const role = effectRunner('role', roleHandler(cloud.clients));
     const input = { owner: someOwner('role'), plan: { roleName: 'planted', statements: [] } };
     const command = new CreateRoleCommand({
       RoleName: 'planted',
@@ -128,7 +128,7 @@ suite('effects of machines', () => {
   });
 
   test('an instance profile that a crash left empty gets its role', async () => {
-    const effect = instanceProfileEffect(cloud.clients);
+    const effect = instanceProfileHandler(cloud.clients);
     const profile = effectRunner('instance-profile', effect);
     const input = {
       owner: someOwner('profile'),
@@ -145,7 +145,7 @@ suite('effects of machines', () => {
   });
 
   test('a launch that comes too early is sent again by itself, while it is young', async (t) => {
-    const instance = effectRunner('instance', instanceEffect(cloud.clients));
+    const instance = effectRunner('instance', instanceHandler(cloud.clients));
     const input = { owner: someOwner('early'), plan };
     const message = 'Invalid IAM Instance Profile name';
     t.after(() => cloud.front.clearFaults());
@@ -159,7 +159,7 @@ suite('effects of machines', () => {
   });
 
   test('an instance has the tenancy of its plan', async () => {
-    const instance = effectRunner('instance', instanceEffect(cloud.clients));
+    const instance = effectRunner('instance', instanceHandler(cloud.clients));
     const input = { owner: someOwner('dedicated'), plan: { ...plan, tenancy: 'dedicated' as const } };
     const ref = await untilSettled(() => instance.create(input));
     const { Reservations } = await cloud.clients.ec2.send(
@@ -170,7 +170,7 @@ suite('effects of machines', () => {
   });
 
   test('an instance is created once, is as planned, and is deleted until terminated', async () => {
-    const instance = effectRunner('instance', instanceEffect(cloud.clients));
+    const instance = effectRunner('instance', instanceHandler(cloud.clients));
     const input = { owner: someOwner('instance'), plan: { ...plan, privateIp: '10.8.0.10' } };
     const ref = await instance.create(input);
     assert.equal(ref.privateIp, '10.8.0.10');
@@ -193,7 +193,7 @@ suite('effects of machines', () => {
   });
 
   test('two requests with one token make one instance', async () => {
-    const effect = instanceEffect(cloud.clients);
+    const effect = instanceHandler(cloud.clients);
     const owner = someOwner('instance');
     const refs = await Promise.all([1, 2].map(() => effect.create(plan, contextOf(owner, 1))));
     assert.equal(refs[0]?.id, refs[1]?.id);
@@ -202,7 +202,7 @@ suite('effects of machines', () => {
 
   test('a request for an instance is the same in every attempt', async () => {
     const sent: unknown[] = [];
-    const effect = instanceEffect({
+    const effect = instanceHandler({
       ec2: {
         send: (command: { input: unknown }) => {
           sent.push(command.input);
@@ -224,13 +224,13 @@ suite('effects of machines', () => {
   });
 
   test('an Elastic IP is associated once and never taken away from another', async () => {
-    const addresses = effectRunner('elastic-ip', elasticIpEffect(cloud.clients));
-    const associations = effectRunner('elastic-ip-association', elasticIpAssociationEffect(cloud.clients));
-    const instance = effectRunner('instance', instanceEffect(cloud.clients));
+    const addresses = effectRunner('elastic-ip', elasticIpHandler(cloud.clients));
+    const associations = effectRunner('elastic-ip-association', elasticIpAssociationHandler(cloud.clients));
+    const instance = effectRunner('instance', instanceHandler(cloud.clients));
     const machine = { owner: someOwner('instance'), plan };
     const { id: instanceId, networkInterfaceId } = await instance.create(machine);
     // EC2 refuses to associate an address with an instance that is still pending.
-    const checks = instanceLooks(cloud.clients, { pollMs: 10 });
+    const checks = instanceQueries(cloud.clients, { pollMs: 10 });
     await untilSettled(() => inActivity(() => checks['instance.state']({ instanceId, until: 'running' })));
     const address = { owner: someOwner('eip'), plan: {} };
     const { id: allocationId } = await addresses.create(address);
@@ -249,9 +249,9 @@ suite('effects of machines', () => {
 
   test('address and data of a machine outlive it, and the next one has them', async () => {
     const { clients, front } = cloud;
-    const instances = effectRunner('instance', instanceEffect(clients));
-    const interfaces = effectRunner('network-interface', networkInterfaceEffect(clients));
-    const volumes = effectRunner('data-volume', dataVolumeEffect(clients));
+    const instances = effectRunner('instance', instanceHandler(clients));
+    const interfaces = effectRunner('network-interface', networkInterfaceHandler(clients));
+    const volumes = effectRunner('data-volume', dataVolumeHandler(clients));
     const { subnetId, securityGroupIds } = plan;
     const { Subnets } = await clients.ec2.send(new DescribeSubnetsCommand({ SubnetIds: [subnetId] }));
     const place = {
@@ -301,9 +301,9 @@ suite('effects of machines', () => {
 
   test('an image is made of a stopped instance, verified, found, and deleted with its snapshots', async () => {
     const { ec2 } = cloud.clients;
-    const instances = effectRunner('instance', instanceEffect(cloud.clients));
-    const images = effectRunner('image', imageEffect(cloud.clients));
-    const verifications = effectRunner('image-verification', imageVerificationEffect(cloud.clients));
+    const instances = effectRunner('instance', instanceHandler(cloud.clients));
+    const images = effectRunner('image', imageHandler(cloud.clients));
+    const verifications = effectRunner('image-verification', imageVerificationHandler(cloud.clients));
     const machine = {
       owner: someOwner('instance'),
       plan: {
@@ -318,7 +318,7 @@ suite('effects of machines', () => {
       Volumes.map(({ Size, Encrypted }) => [Size, Encrypted]),
       [[20, true]],
     );
-    const checks = instanceLooks(cloud.clients, { pollMs: 10 });
+    const checks = instanceQueries(cloud.clients, { pollMs: 10 });
     const state = (until: 'stopped' | 'running') =>
       inActivity(() => checks['instance.state']({ instanceId, until }));
     await assert.rejects(state('stopped'), { type: 'NotYet' });
@@ -341,7 +341,7 @@ suite('effects of machines', () => {
     assert.ok(snapshotIds.length > 0);
     const image = await imageOf(ec2, ref.id);
     assert.ok(image?.BlockDeviceMappings?.every(({ Ebs }) => Ebs?.Encrypted === true));
-    const find = (digest: string) => inActivity(() => imageLooks(cloud.clients)['image.find']({ digest }));
+    const find = (digest: string) => inActivity(() => imageQueries(cloud.clients)['image.find']({ digest }));
     assert.equal(await find('abc'), undefined);
     const verification = {
       owner: someOwner('verification'),
@@ -367,8 +367,8 @@ suite('effects of machines', () => {
 
   test('snapshots that a crash left after their image was deregistered are deleted', async () => {
     const { ec2 } = cloud.clients;
-    const instances = effectRunner('instance', instanceEffect(cloud.clients));
-    const images = effectRunner('image', imageEffect(cloud.clients));
+    const instances = effectRunner('instance', instanceHandler(cloud.clients));
+    const images = effectRunner('image', imageHandler(cloud.clients));
     const machine = { owner: someOwner('instance'), plan };
     const builder = await instances.create(machine);
     // EC2 takes no image of an instance that is still pending.
@@ -393,13 +393,13 @@ suite('effects of machines', () => {
   });
 
   test('a builder that powered itself off before anybody looked was ready; one that EC2 lost was not', async () => {
-    const instance = effectRunner('instance', instanceEffect(cloud.clients));
+    const instance = effectRunner('instance', instanceHandler(cloud.clients));
     const { machines } = cloud.front;
     const builder = { owner: someOwner('builder'), plan };
     const ref = await instance.create(builder);
     await untilSettled(() => instance.ready({ ...builder, known: ref }));
     machines.exit(ref.id, 'poweroff');
-    const checks = instanceLooks(cloud.clients, { pollMs: 10 });
+    const checks = instanceQueries(cloud.clients, { pollMs: 10 });
     const stopped = await untilSettled(() =>
       inActivity(() => checks['instance.state']({ instanceId: ref.id, until: 'stopped' })),
     );
@@ -412,7 +412,7 @@ suite('effects of machines', () => {
 
   test('a machine that somebody changed since is deleted, not forgotten', async () => {
     const { ec2 } = cloud.clients;
-    const instances = effectRunner('instance', instanceEffect(cloud.clients));
+    const instances = effectRunner('instance', instanceHandler(cloud.clients));
     const machine = { owner: someOwner('instance'), plan };
     const known = await instances.create(machine);
     const { Subnets } = await ec2.send(new DescribeSubnetsCommand({ SubnetIds: [plan.subnetId] }));
@@ -433,11 +433,11 @@ suite('effects of machines', () => {
   test('console output is kept in the store', async () => {
     const { ec2, s3 } = cloud.clients;
     await cloud.bucket('console');
-    const instances = effectRunner('instance', instanceEffect(cloud.clients));
+    const instances = effectRunner('instance', instanceHandler(cloud.clients));
     const machine = { owner: someOwner('instance'), plan };
     const { id: instanceId } = await instances.create(machine);
     const store = { bucket: 'console', key: 'bakes/1/console.txt' };
-    const checks = instanceLooks(cloud.clients, { pollMs: 10 });
+    const checks = instanceQueries(cloud.clients, { pollMs: 10 });
     const printed = await keepConsole(cloud.clients, instanceId, store, signal);
     const { Body } = await s3.send(new GetObjectCommand({ Bucket: store.bucket, Key: store.key }));
     assert.ok((await Body?.transformToString())?.includes(printed));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { manifestActs } from '../../activities/zone/manifest-mutations.ts';
+import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
 import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
 import { putObject } from '../../activities/cloud/store/objects.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
@@ -19,7 +19,7 @@ test('a manifest of more than a megabyte is read and changed', async (t) => {
   assert.ok(text.length > 2 ** 20);
   await putObject(cloud.clients.s3, name, text, undefined, { signal });
   const change = { ...name, operation: 'ours', at: first.createdAt, steps: ['machines/worker-7/instance'] };
-  await inActivity(() => manifestActs(cloud.clients, SETTINGS)['manifest.forget'](change));
+  await inActivity(() => manifestMutations(cloud.clients, SETTINGS)['manifest.forget'](change));
   const { manifest } = await mustReadManifest(cloud.clients.s3, name, signal);
   assert.equal(first.made.length - manifest.made.length, 1);
 });

@@ -7,8 +7,8 @@ import {
   ListTagsForResourceCommand,
   type ResourceRecordSet,
 } from '@aws-sdk/client-route-53';
-import { dnsRecordsEffect } from '../../activities/dns/record-handlers.ts';
-import { delegationSetEffect, hostedZoneEffect } from '../../activities/dns/hosted-zone-handlers.ts';
+import { dnsRecordsHandler } from '../../activities/dns/record-handlers.ts';
+import { delegationSetHandler, hostedZoneHandler } from '../../activities/dns/hosted-zone-handlers.ts';
 import { stepToken } from '../../activities/runtime/handler-context.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -29,7 +29,7 @@ suite('effects of names', () => {
 
   before(async () => {
     cloud = await startCloud();
-    const sets = effectRunner('delegation-set', delegationSetEffect(cloud.clients));
+    const sets = effectRunner('delegation-set', delegationSetHandler(cloud.clients));
     const plan = { callerReference: 'zonewright-123456789012' };
     const set = await sets.create({ owner: someOwner('set'), plan });
     delegationSetId = set.id;
@@ -38,7 +38,7 @@ suite('effects of names', () => {
   after(() => cloud.stop());
 
   test('the delegation set of an account is the same for every zone, and never deleted', async () => {
-    const sets = effectRunner('delegation-set', delegationSetEffect(cloud.clients));
+    const sets = effectRunner('delegation-set', delegationSetHandler(cloud.clients));
     const input = { owner: someOwner('set'), plan: { callerReference: 'zonewright-123456789012' } };
     assert.deepEqual(await sets.create(input), { id: delegationSetId, nameServers });
     assert.equal(nameServers.length, 4);
@@ -47,7 +47,7 @@ suite('effects of names', () => {
   });
 
   test('a hosted zone is created once, tagged after a crash, and deleted with its records', async () => {
-    const effect = hostedZoneEffect(cloud.clients);
+    const effect = hostedZoneHandler(cloud.clients);
     const zones = effectRunner('hosted-zone', effect);
     const input = {
       owner: someOwner('zone'),
@@ -95,7 +95,7 @@ suite('effects of names', () => {
   });
 
   test('a hosted zone goes with however many records it has', async () => {
-    const zones = effectRunner('hosted-zone', hostedZoneEffect(cloud.clients));
+    const zones = effectRunner('hosted-zone', hostedZoneHandler(cloud.clients));
     const domain = 'zone09.prod.example.com';
     const input = { owner: someOwner('zone'), plan: { domain, delegationSetId } };
     const { id } = await zones.create(input);
@@ -128,7 +128,7 @@ suite('effects of names', () => {
   });
 
   test('a hosted zone of that name that somebody else made is neither adopted nor deleted', async () => {
-    const zones = effectRunner('hosted-zone', hostedZoneEffect(cloud.clients));
+    const zones = effectRunner('hosted-zone', hostedZoneHandler(cloud.clients));
     const create = new CreateHostedZoneCommand({
       Name: 'zone04.prod.example.com',
       CallerReference: 'theirs',
@@ -144,8 +144,8 @@ suite('effects of names', () => {
   });
 
   test('records are written as one batch, wait for all name servers, and go as they came', async () => {
-    const zones = effectRunner('hosted-zone', hostedZoneEffect(cloud.clients));
-    const records = effectRunner('dns-records', dnsRecordsEffect(cloud.clients));
+    const zones = effectRunner('hosted-zone', hostedZoneHandler(cloud.clients));
+    const records = effectRunner('dns-records', dnsRecordsHandler(cloud.clients));
     const zone = { owner: someOwner('zone'), plan: { domain: 'zone05.prod.example.com', delegationSetId } };
     const { id: hostedZoneId } = await zones.create(zone);
     const record = (name: string, type: 'A' | 'TXT', ...values: string[]) => ({
@@ -194,7 +194,7 @@ suite('effects of names', () => {
   });
 
   test('a delegation that was forgotten in the parent is left over of its zone', async () => {
-    const effect = dnsRecordsEffect(cloud.clients);
+    const effect = dnsRecordsHandler(cloud.clients);
     const records = effectRunner('dns-records', effect);
     const create = new CreateHostedZoneCommand({ Name: 'prod.example.com', CallerReference: 'parent' });
     const { HostedZone } = await cloud.clients.route53.send(create);

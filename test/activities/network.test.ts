@@ -15,25 +15,25 @@ import {
 } from '@aws-sdk/client-ec2';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { tagAtCreation } from '../../activities/cloud/aws/tags.ts';
-import { elasticIpEffect } from '../../activities/network/address-handlers.ts';
-import { networkAclEffect } from '../../activities/network/network-acl-handler.ts';
+import { elasticIpHandler } from '../../activities/network/address-handlers.ts';
+import { networkAclHandler } from '../../activities/network/network-acl-handler.ts';
 import {
-  natGatewayEffect,
-  routeEffect,
-  routeTableEffect,
+  natGatewayHandler,
+  routeHandler,
+  routeTableHandler,
 } from '../../activities/network/routing-handlers.ts';
 import {
-  securityGroupEffect,
-  securityGroupRulesEffect,
+  securityGroupHandler,
+  securityGroupRulesHandler,
 } from '../../activities/network/security-group-handlers.ts';
 import {
-  internetGatewayEffect,
-  s3EndpointEffect,
-  subnetEffect,
-  vpcEffect,
+  internetGatewayHandler,
+  s3EndpointHandler,
+  subnetHandler,
+  vpcHandler,
 } from '../../activities/network/vpc-handlers.ts';
 import { stepToken } from '../../activities/runtime/handler-context.ts';
-import { effectActivities } from '../../activities/runtime/handler-activities.ts';
+import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { REGION } from '../sandbox/aws-front.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -72,7 +72,7 @@ suite('effects of the network', () => {
   after(() => cloud.stop());
 
   test('a VPC is created once, deleted twice, and has DNS names', async () => {
-    const vpc = effectRunner('vpc', vpcEffect(cloud.clients));
+    const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.0.0/23' } };
     const ref = await vpc.create(input);
     assert.deepEqual(await vpc.create(input, { attempt: 2 }), ref);
@@ -85,7 +85,7 @@ suite('effects of the network', () => {
   });
 
   test('a planted VPC is neither adopted nor deleted', async () => {
-    const vpc = effectRunner('vpc', vpcEffect(cloud.clients));
+    const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.2.0/23' } };
     const { Vpc } = await cloud.clients.ec2.send(
       new CreateVpcCommand({
@@ -109,7 +109,7 @@ suite('effects of the network', () => {
   });
 
   test('of two VPCs the one that the history knows stays, else that of the lowest attempt', async () => {
-    const effect = vpcEffect(cloud.clients);
+    const effect = vpcHandler(cloud.clients);
     const vpc = effectRunner('vpc', effect);
     for (const known of [false, true]) {
       const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.4.0/23' } };
@@ -133,7 +133,7 @@ suite('effects of the network', () => {
     },
   }))
     test(`${what}, nothing is created before the consistency window closes`, async () => {
-      const effect = vpcEffect(cloud.clients);
+      const effect = vpcHandler(cloud.clients);
       const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.6.0/23' } };
       const made: { id: string }[] = [];
       let looks = 0;
@@ -150,7 +150,7 @@ suite('effects of the network', () => {
     });
 
   test('after a refusal nothing is waited for', async () => {
-    const vpc = effectRunner('vpc', vpcEffect(cloud.clients), {
+    const vpc = effectRunner('vpc', vpcHandler(cloud.clients), {
       ...SETTINGS,
       consistencyWindowMs: 3_600_000,
     });
@@ -160,7 +160,7 @@ suite('effects of the network', () => {
 
   test('nor after attempts that were refused before they could create anything', async () => {
     const settings = { ...SETTINGS, consistencyWindowMs: 3_600_000 };
-    const vpc = effectRunner('vpc', vpcEffect(cloud.clients), settings) as unknown as Runner;
+    const vpc = effectRunner('vpc', vpcHandler(cloud.clients), settings) as unknown as Runner;
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.6.0/23' } };
     for (const action of ['DescribeVpcs', 'CreateVpc'])
       await cloud.front.fault({
@@ -171,7 +171,7 @@ suite('effects of the network', () => {
   });
 
   test('what is known is deleted also when somebody took its tags away', async () => {
-    const vpc = effectRunner('vpc', vpcEffect(cloud.clients));
+    const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.8.0/23' } };
     const known = await vpc.create(input);
     await cloud.clients.ec2.send(new DeleteTagsCommand({ Resources: [known.id] }));
@@ -183,7 +183,7 @@ suite('effects of the network', () => {
 
   test('an abort does not give up a request that is under way: its answer says what has to be undone', async () => {
     const environment = new MockActivityEnvironment();
-    const effect = vpcEffect(cloud.clients);
+    const effect = vpcHandler(cloud.clients);
     const interrupted: typeof effect = {
       ...effect,
       create: async (plan, context) => {
@@ -194,7 +194,7 @@ suite('effects of the network', () => {
       },
     };
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.12.0/23' }, lease: { none: 'test' } };
-    const { 'vpc.create': create } = effectActivities('vpc', interrupted, SETTINGS);
+    const { 'vpc.create': create } = handlerActivities('vpc', interrupted, SETTINGS);
     const made = await environment.run(() =>
       (create as (given: typeof input) => Promise<{ id: string }>)(input),
     );
@@ -206,7 +206,7 @@ suite('effects of the network', () => {
   });
 
   test('the undo of a step that has not answered waits until nothing can appear any more', async () => {
-    const effect = vpcEffect(cloud.clients);
+    const effect = vpcHandler(cloud.clients);
     const settings = { ...SETTINGS, requestTimeoutMs: 600 };
     const vpc = effectRunner('vpc', effect, settings);
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.14.0/23' }, mayAppear: true };
@@ -222,10 +222,10 @@ suite('effects of the network', () => {
   });
 
   test('a VPC that is not empty names what stands in it', async () => {
-    const vpc = effectRunner('vpc', vpcEffect(cloud.clients));
+    const vpc = effectRunner('vpc', vpcHandler(cloud.clients));
     const input = { owner: someOwner('vpc'), plan: { cidr: '172.16.8.0/23' } };
     const { id } = await vpc.create(input);
-    const subnet = effectRunner('subnet', subnetEffect(cloud.clients));
+    const subnet = effectRunner('subnet', subnetHandler(cloud.clients));
     const inside = {
       owner: someOwner('subnet'),
       plan: { vpcId: id, cidr: '172.16.8.0/26', availabilityZone: cloud.zoneA },
@@ -249,7 +249,7 @@ suite('effects of the network', () => {
   });
 
   test('subnets are created once and deleted twice', async () => {
-    const subnet = effectRunner('subnet', subnetEffect(cloud.clients));
+    const subnet = effectRunner('subnet', subnetHandler(cloud.clients));
     const plan = { vpcId, cidr: '10.9.1.0/26', availabilityZone: cloud.zoneB };
     const input = { owner: someOwner('subnet'), plan };
     const ref = await subnet.create(input);
@@ -263,7 +263,7 @@ suite('effects of the network', () => {
   });
 
   test('an internet gateway that a crash left loose is adopted and attached', async () => {
-    const effect = internetGatewayEffect(cloud.clients);
+    const effect = internetGatewayHandler(cloud.clients);
     const gateway = effectRunner('internet-gateway', effect);
     const input = { owner: someOwner('igw'), plan: { vpcId } };
     const loose = await effect.create(input.plan, contextOf(input.owner, 1));
@@ -280,9 +280,9 @@ suite('effects of the network', () => {
   });
 
   test('a route table is associated after a crash, its routes come and go', async () => {
-    const tables = effectRunner('route-table', routeTableEffect(cloud.clients));
-    const routes = effectRunner('route', routeEffect(cloud.clients));
-    const gateways = effectRunner('internet-gateway', internetGatewayEffect(cloud.clients));
+    const tables = effectRunner('route-table', routeTableHandler(cloud.clients));
+    const routes = effectRunner('route', routeHandler(cloud.clients));
+    const gateways = effectRunner('internet-gateway', internetGatewayHandler(cloud.clients));
     const gateway = { owner: someOwner('igw'), plan: { vpcId } };
     const { id: internetGatewayId } = await gateways.create(gateway);
     const input = { owner: someOwner('rtb'), plan: { vpcId, subnetIds: [subnetId] } };
@@ -316,7 +316,7 @@ suite('effects of the network', () => {
   });
 
   test('a network ACL that is half made says what it lacks, is finished, and gives its subnet back', async () => {
-    const effect = networkAclEffect(cloud.clients);
+    const effect = networkAclHandler(cloud.clients);
     const acls = effectRunner('network-acl', effect);
     const deny = { action: 'deny', cidr: '192.0.2.0/24' } as const;
     const ingress = [
@@ -339,8 +339,8 @@ suite('effects of the network', () => {
   });
 
   test('an endpoint gives private subnets their way to S3, and takes it away again', async () => {
-    const tables = effectRunner('route-table', routeTableEffect(cloud.clients));
-    const endpoints = effectRunner('s3-endpoint', s3EndpointEffect(cloud.clients));
+    const tables = effectRunner('route-table', routeTableHandler(cloud.clients));
+    const endpoints = effectRunner('s3-endpoint', s3EndpointHandler(cloud.clients));
     const table = { owner: someOwner('rtb'), plan: { vpcId, subnetIds: [] } };
     const { id: routeTableId } = await tables.create(table);
     const routesToIt = async () => {
@@ -364,9 +364,9 @@ suite('effects of the network', () => {
   });
 
   test('an Elastic IP serves a NAT gateway, which becomes ready', async () => {
-    const addresses = effectRunner('elastic-ip', elasticIpEffect(cloud.clients));
-    const gateways = effectRunner('nat-gateway', natGatewayEffect(cloud.clients));
-    const internet = effectRunner('internet-gateway', internetGatewayEffect(cloud.clients));
+    const addresses = effectRunner('elastic-ip', elasticIpHandler(cloud.clients));
+    const gateways = effectRunner('nat-gateway', natGatewayHandler(cloud.clients));
+    const internet = effectRunner('internet-gateway', internetGatewayHandler(cloud.clients));
     const way = { owner: someOwner('igw'), plan: { vpcId } };
     const address = { owner: someOwner('eip'), plan: {} };
     const { id: allocationId, publicIp } = await addresses.create(address);
@@ -398,8 +398,8 @@ suite('effects of the network', () => {
   });
 
   test('a security group loses the default rule, gets its own, and gives up what a crash left', async () => {
-    const groups = effectRunner('security-group', securityGroupEffect(cloud.clients));
-    const rules = effectRunner('security-group-rules', securityGroupRulesEffect(cloud.clients));
+    const groups = effectRunner('security-group', securityGroupHandler(cloud.clients));
+    const rules = effectRunner('security-group-rules', securityGroupRulesHandler(cloud.clients));
     const plan = { vpcId, groupName: 'zone03-director', description: 'directors' };
     const input = { owner: someOwner('group'), plan };
     const ref = await groups.create(input);
@@ -452,7 +452,7 @@ suite('effects of the network', () => {
   });
 
   test('a security group of the same name that somebody else made is refused', async () => {
-    const groups = effectRunner('security-group', securityGroupEffect(cloud.clients));
+    const groups = effectRunner('security-group', securityGroupHandler(cloud.clients));
     const plan = { vpcId, groupName: 'zone03-taken', description: 'theirs' };
     const theirs = { owner: someOwner('group'), plan };
     await groups.create(theirs);
@@ -476,7 +476,7 @@ async function ruleCount(cloud: Cloud, id: string): Promise<number[]> {
 }
 
 async function leftoversOf(
-  effect: ReturnType<typeof internetGatewayEffect>,
+  effect: ReturnType<typeof internetGatewayHandler>,
   scope: { operation: string },
 ): Promise<string[]> {
   assert.ok(effect.leftovers !== 'with its parent');

@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import type { V1Node } from '@kubernetes/client-node';
-import { moveOn, nodeActs, type Drain, type Drained } from '../../activities/node/drain-mutations.ts';
+import { moveOn, nodeMutations, type Drain, type Drained } from '../../activities/node/drain-mutations.ts';
 import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
 import { refusalText, retryAfterMs } from '../../activities/cloud/kubernetes/errors.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { podsByNode, UNROUTED } from '../../activities/cloud/kubernetes/pods.ts';
 import {
-  nodeCordonEffect,
-  nodeEffect,
-  nodeLabelsEffect,
-  nodeOutOfServiceEffect,
-  nodeWithdrawalEffect,
+  nodeCordonHandler,
+  nodeHandler,
+  nodeLabelsHandler,
+  nodeOutOfServiceHandler,
+  nodeWithdrawalHandler,
 } from '../../activities/node/node-handlers.ts';
-import { nodeLooks } from '../../activities/node/node-queries.ts';
+import { nodeQueries } from '../../activities/node/node-queries.ts';
 import { NUMBER_LABEL, SERVICE_LABEL, WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
 import { OUT_OF_SERVICE } from '../../domain/resources/node-out-of-service.ts';
 import { blockedKey } from '../../domain/zone/kubernetes/drain.ts';
@@ -44,7 +44,7 @@ suite('draining a node', () => {
 
   const access = () => plane.access.kubernetes;
   const api = () => connectKubernetes(access(), signal);
-  const checks = () => nodeLooks(access());
+  const checks = () => nodeQueries(access());
   const makeNode = async (): Promise<V1Node> => {
     try {
       const spec = { providerID: `aws:///us-east-1a/${INSTANCE}` };
@@ -56,7 +56,7 @@ suite('draining a node', () => {
   const readNode = () => api().core.readNode({ name: NODE });
 
   test('only the Node object of the very instance is waited for and deleted', async () => {
-    const node = effectRunner('node', nodeEffect(access(), SETTINGS));
+    const node = effectRunner('node', nodeHandler(access(), SETTINGS));
     const input = { owner: someOwner('node'), plan };
     assert.deepEqual(await node.create(input), { id: uid });
     const other = { ...input, plan: { ...plan, instanceId: 'i-0fffffffffffffff0' } };
@@ -69,7 +69,7 @@ suite('draining a node', () => {
   });
 
   test('a cordon is undone by who made it, and leaves a node cordoned that was so before', async () => {
-    const cordon = effectRunner('node-cordon', nodeCordonEffect(access(), SETTINGS));
+    const cordon = effectRunner('node-cordon', nodeCordonHandler(access(), SETTINGS));
     const mine = { owner: someOwner('cordon'), plan };
     const theirs = { owner: someOwner('cordon'), plan };
     const isCordoned = async () => (await readNode()).spec?.unschedulable === true;
@@ -89,7 +89,7 @@ suite('draining a node', () => {
   });
 
   test('labels are set and taken away once, and an undo restores what was there', async () => {
-    const effect = effectRunner('node-labels', nodeLabelsEffect(access(), SETTINGS));
+    const effect = effectRunner('node-labels', nodeLabelsHandler(access(), SETTINGS));
     const keys = ['example.com/a', 'example.com/b'];
     const now = () => inActivity(() => checks()['node.labels']({ ...plan, keys }));
     const byHand = (value: string) =>
@@ -121,7 +121,7 @@ suite('draining a node', () => {
   });
 
   test('an out-of-service taint comes and goes, beside the others', async () => {
-    const off = effectRunner('node-out-of-service', nodeOutOfServiceEffect(access(), SETTINGS));
+    const off = effectRunner('node-out-of-service', nodeOutOfServiceHandler(access(), SETTINGS));
     const input = { owner: someOwner('off'), plan };
     const taints = async () => (await readNode()).spec?.taints?.map(({ key }) => key) ?? [];
     const others = await taints();
@@ -136,7 +136,7 @@ suite('draining a node', () => {
   const drain = (changes: Partial<Drain> = {}, { age = 0, as = plane.access.kubernetes } = {}) =>
     inActivity(
       () =>
-        nodeActs({ ...plane.access, kubernetes: as })['node.drain']({
+        nodeMutations({ ...plane.access, kubernetes: as })['node.drain']({
           ...plan,
           uid,
           operation: 'remove-it.1',
@@ -316,7 +316,7 @@ suite('draining a node', () => {
     test('is announced again when the removal is given up, and withdrawn anew by the next', async () => {
       const { namespace: own, ...there } = await layOut(api(), 903, three);
       await route([1, 2, 3], 0);
-      const withdrawal = effectRunner('node-withdrawal', nodeWithdrawalEffect(access()));
+      const withdrawal = effectRunner('node-withdrawal', nodeWithdrawalHandler(access()));
       const owner = someOwner('withdrawal');
       const input = { owner, plan: { node: there.node, instanceId: there.instanceId } };
       await withdrawal.create(input);

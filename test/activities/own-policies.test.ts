@@ -12,10 +12,10 @@ import { CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { AssumeRoleCommand, GetCallerIdentityCommand } from '@aws-sdk/client-sts';
 import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { isNotFound } from '../../activities/cloud/aws/errors.ts';
-import { roleEffect } from '../../activities/iam/role-handlers.ts';
-import { vpcEffect } from '../../activities/network/vpc-handlers.ts';
-import type { EffectInput } from '../../activities/runtime/handler-types.ts';
-import { createAwsEffects, createPkiEffects } from '../../activities/index.ts';
+import { roleHandler } from '../../activities/iam/role-handlers.ts';
+import { vpcHandler } from '../../activities/network/vpc-handlers.ts';
+import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
+import { createAwsHandlers, createPkiHandlers } from '../../activities/index.ts';
 import { connectionOf } from '../../connections/roles.ts';
 import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
 import { layersOf, resolveOutputs } from '../../domain/plan.ts';
@@ -61,12 +61,12 @@ test('a zone is made and unmade under the policies of its workers', async () => 
   };
   const settings = { ...SETTINGS, bucket: place.bucket };
   const effects = {
-    ...createAwsEffects(aws, { ...settings, permissionsBoundary: boundaryArn(place) }),
-    ...createPkiEffects(pki, settings),
+    ...createAwsHandlers(aws, { ...settings, permissionsBoundary: boundaryArn(place) }),
+    ...createPkiHandlers(pki, settings),
   };
   const empty = await cloud.front.get('inventory');
   const refs = new Map<string, { readonly id: string }>();
-  const made: { readonly runner: Runner; readonly input: EffectInput }[] = [];
+  const made: { readonly runner: Runner; readonly input: HandlerInput }[] = [];
   // Machines of this front run nothing, and so ask for no certificates.
   const steps = planOf({}, facts).steps.filter(
     ({ kind }) => kind in effects && kind !== 'machine-certificates',
@@ -74,7 +74,7 @@ test('a zone is made and unmade under the policies of its workers', async () => 
   for (const { step, kind, plan } of layersOf(steps).flat()) {
     const effect = effects[kind as keyof typeof effects];
     const runner = effectRunner(kind, effect as never, settings) as unknown as Runner;
-    const input = { owner: someOwner(step), plan: resolveOutputs(plan, refs) } as EffectInput;
+    const input = { owner: someOwner(step), plan: resolveOutputs(plan, refs) } as HandlerInput;
     refs.set(step, await persist(runner, input));
     made.push({ runner, input });
   }
@@ -82,7 +82,7 @@ test('a zone is made and unmade under the policies of its workers', async () => 
   for (const { runner, input } of made.toReversed()) await deleteUntilGone(runner.delete, input);
   // A repeated removal knows each id from the manifest, and finds nothing.
   for (const { runner, input } of made.toReversed())
-    await deleteUntilGone(runner.delete, { ...input, known: refs.get(input.owner.step) } as EffectInput);
+    await deleteUntilGone(runner.delete, { ...input, known: refs.get(input.owner.step) } as HandlerInput);
   const kept = (await cloud.front.get('inventory')) as readonly { readonly kind: string }[];
   assert.deepEqual(
     // Both serve the next zone, too.
@@ -108,7 +108,7 @@ test('credentials that expire in the middle are said to be so; once they are ren
     credentials: () => Promise.resolve(current),
   };
   const clients = connect({ ...connection, requestTimeoutMs: 60_000 });
-  const vpc = effectRunner('vpc', vpcEffect(clients));
+  const vpc = effectRunner('vpc', vpcHandler(clients));
   const input = { owner: someOwner('vpc'), plan: { cidr: '10.5.0.0/16' } };
   await sleep(2_100);
   await assert.rejects(vpc.create(input), {
@@ -215,9 +215,10 @@ suite('AWS calls other services as the caller', () => {
     await ec2.send(new EC2.AssociateRouteTableCommand({ RouteTableId, SubnetId }));
     KmsKeyId = (await kms.send(new CreateKeyCommand({}))).KeyMetadata?.Arn;
     const plan = { roleName: 'controllers', statements: cloudStatements(CLOUD_ROLES, place, domain) };
-    await effectRunner('role', roleEffect(cloud.clients, { permissionsBoundary: boundaryArn(place) })).create(
-      { owner: someOwner(), plan },
-    );
+    await effectRunner(
+      'role',
+      roleHandler(cloud.clients, { permissionsBoundary: boundaryArn(place) }),
+    ).create({ owner: someOwner(), plan });
     const credentials = instanceCredentials(cloud.front, plan.roleName);
     controller = connect({ ...cloud.aws, credentials, requestTimeoutMs: 60_000 });
   });

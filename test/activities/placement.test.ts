@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { nodeCordonEffect } from '../../activities/node/node-handlers.ts';
-import { servicePlacementEffect } from '../../activities/service/definition-handlers.ts';
+import { nodeCordonHandler } from '../../activities/node/node-handlers.ts';
+import { servicePlacementHandler } from '../../activities/service/definition-handlers.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { groupLabels, placedLabel } from '../../domain/zone/spec/node-labels.ts';
 import { placeService, placeWithout } from '../../domain/services/plan/placement.ts';
@@ -50,7 +50,8 @@ suite('placement', () => {
     const { items } = await api().core.listNode({ labelSelector: placedLabel(service) });
     return items.map(({ metadata }) => metadata?.name?.split('.')[0] ?? '').toSorted();
   };
-  const placements = () => effectRunner('service-placement', servicePlacementEffect(plane.access.kubernetes));
+  const placements = () =>
+    effectRunner('service-placement', servicePlacementHandler(plane.access.kubernetes));
   const idsOf = ({ nodes }: { nodes: Readonly<Record<string, string>> }) => Object.values(nodes).toSorted();
 
   test('a service is let onto its nodes and off others, also after half of it; its undo is what was before', async () => {
@@ -83,7 +84,7 @@ suite('placement', () => {
       placement,
       workers.filter((worker) => worker.instanceId !== instanceId),
     );
-    const cordon = effectRunner('node-cordon', nodeCordonEffect(plane.access.kubernetes, SETTINGS));
+    const cordon = effectRunner('node-cordon', nodeCordonHandler(plane.access.kubernetes, SETTINGS));
     const input = { owner: someOwner(), plan: { node: nodeOf(instanceId), instanceId } };
     await cordon.create(input);
     await cordon.create(input);

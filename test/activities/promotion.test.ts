@@ -11,10 +11,10 @@ import {
   recordSetsOf,
   valuesOf,
 } from '../../activities/cloud/aws/record-sets.ts';
-import { environmentActs } from '../../activities/dns/environment-mutations.ts';
-import { manifestActs } from '../../activities/zone/manifest-mutations.ts';
-import { stillLedLooks } from '../../activities/dns/dns-queries.ts';
-import { environmentNamesEffect } from '../../activities/dns/record-handlers.ts';
+import { environmentMutations } from '../../activities/dns/environment-mutations.ts';
+import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
+import { stillLedQueries } from '../../activities/dns/dns-queries.ts';
+import { environmentNamesHandler } from '../../activities/dns/record-handlers.ts';
 import type { Dns } from '../../domain/network/dns.ts';
 import type { DnsRecord } from '../../domain/resources/dns-records.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
@@ -45,7 +45,7 @@ suite('promotion', () => {
   });
   after(() => cloud.stop());
 
-  const names = () => effectRunner('environment-names', environmentNamesEffect(cloud.clients));
+  const names = () => effectRunner('environment-names', environmentNamesHandler(cloud.clients));
   const change = (Action: 'UPSERT' | 'DELETE', record: DnsRecord) =>
     changeRecords(
       cloud.clients.route53,
@@ -101,7 +101,7 @@ suite('promotion', () => {
     };
     const note = (operation: string, zone: string) =>
       inActivity(() =>
-        environmentActs(cloud.clients)['environment.note']({
+        environmentMutations(cloud.clients)['environment.note']({
           bucket,
           operation,
           promoted: 'zone02',
@@ -128,7 +128,7 @@ suite('promotion', () => {
     await cloud.clients.s3.send(new PutObjectCommand({ Bucket: name.bucket, Key: name.key, Body }));
     const change_ = { ...name, operation: 'destroy', at: '2026-01-01T00:00:00.000Z' };
     return inActivity(() =>
-      manifestActs(cloud.clients, { dns })['manifest.hold']({ ...change_, state: 'destroying' }),
+      manifestMutations(cloud.clients, { dns })['manifest.hold']({ ...change_, state: 'destroying' }),
     );
   };
 
@@ -146,7 +146,7 @@ suite('promotion', () => {
       type: 'Conflict',
       message: /lead to it: shop\.prod\.example\.com$/,
     });
-    const look = stillLedLooks(cloud.clients, SETTINGS)['names.led'];
+    const look = stillLedQueries(cloud.clients, SETTINGS)['names.led'];
     assert.deepEqual(await inActivity(() => look({ bucket, zone: 'zone05', names: [] })), {
       names: [shop.name],
     });

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { permitsOf } from '../../activities/cloud/fences.ts';
 import { connect } from '../../activities/cloud/aws/clients.ts';
-import type { Effects } from '../../activities/runtime/handler-types.ts';
+import type { ResourceHandlers } from '../../activities/runtime/handler-types.ts';
 import {
   createActivities,
-  createAwsEffects,
+  createAwsHandlers,
   createPkiActivities,
-  createPkiEffects,
+  createPkiHandlers,
 } from '../../activities/index.ts';
-import { createZoneActivities, createZoneEffects } from '../../activities/zone.ts';
+import { createZoneActivities, createZoneHandlers } from '../../activities/zone.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { kinds, PKI_KINDS, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 
@@ -64,10 +64,10 @@ suite('registry of activities', () => {
   });
 
   test('there is an effect for every kind, and sweeps know what to do with each', () => {
-    const effects: Effects = {
-      ...createAwsEffects(clients, settings),
-      ...createPkiEffects(clients, settings),
-      ...createZoneEffects(access, settings),
+    const effects: ResourceHandlers = {
+      ...createAwsHandlers(clients, settings),
+      ...createPkiHandlers(clients, settings),
+      ...createZoneHandlers(access, settings),
     };
     assert.deepEqual(Object.keys(effects).toSorted(), kinds.toSorted());
     for (const effect of Object.values(effects)) {

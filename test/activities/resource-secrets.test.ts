@@ -7,14 +7,14 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
-import { storedResourceActs } from '../../activities/zone/initial-resource-mutations.ts';
-import { storeActs } from '../../activities/store/store-mutations.ts';
+import { storedResourceMutations } from '../../activities/zone/initial-resource-mutations.ts';
+import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
 import { putObject, readObject, versionsBelow } from '../../activities/cloud/store/objects.ts';
-import { authorityEffect } from '../../activities/pki/authority-handler.ts';
-import { machineCertificatesEffect } from '../../activities/pki/machine-certificates-handler.ts';
+import { authorityHandler } from '../../activities/pki/authority-handler.ts';
+import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import { giveResourceSecrets } from '../../activities/pki/resource-secrets.ts';
 import { generateKey, signingRequest } from '../../agents/host/key-pairs.ts';
 import { specForUpdate } from '../../clients/credentials-in-files.ts';
@@ -115,7 +115,7 @@ before(async () => {
   const aws = { ...own, roles: workerRoles(place) };
   pki = connect({ ...connectionOf({ aws }, 'pki'), requestTimeoutMs: 60_000 });
 
-  const authorities = effectRunner('authority', authorityEffect(cloud.clients, { bucket }));
+  const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
   const about = { bucket, prefix: `zones/${zone}/pki`, zone: `${zone}.prod.example.com` };
   await Promise.all(
     AUTHORITY_IDS.map((profile) =>
@@ -125,7 +125,7 @@ before(async () => {
   border = (await knownMachines(cloud, bucket, 6, 'border', 1))[0] ?? assert.fail();
   const key = await generateKey();
   for (const id of profileIds('border')) await put(borderKeys().request(id), signingRequest(key, id));
-  const effect = machineCertificatesEffect(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
+  const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
   await noteCertificates(cloud, border, await effectRunner('machine-certificates', effect).create(border));
   rendered = await readResources(sourcesWith(PASSWORD), folder, helm);
 });
@@ -157,7 +157,9 @@ test('a Secret reaches Kubernetes, and its value is neither in the store nor in 
   await changeManifest({ state: 'creating', facts });
 
   const reader = newReader();
-  const acts = storedResourceActs(plane.access.kubernetes, cloud.clients.s3, (digest) => reader.read(digest));
+  const acts = storedResourceMutations(plane.access.kubernetes, cloud.clients.s3, (digest) =>
+    reader.read(digest),
+  );
   /** The workflow's input, and the input and the result or failure of every attempt. */
   const payloads: unknown[] = [spec, facts];
   const apply = async ({ digest }: Rendered, stage: number): Promise<string> => {
@@ -217,6 +219,6 @@ test('destroying the zone deletes the sealed Secrets', async () => {
   const kept = () => versionsBelow(cloud.clients.s3, bucket, resourceSecretsFolder(zone), signal);
   assert.equal((await kept()).length, 1);
   await changeManifest({ state: 'destroying' });
-  await inActivity(() => storeActs(cloud.clients, { bucket })['store.purge']({ zone, prefixes: [] }));
+  await inActivity(() => storeMutations(cloud.clients, { bucket })['store.purge']({ zone, prefixes: [] }));
   assert.deepEqual(await kept(), []);
 });

@@ -17,11 +17,11 @@ import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { fetch } from 'undici';
-import { storedResourceActs } from '../../activities/zone/initial-resource-mutations.ts';
+import { storedResourceMutations } from '../../activities/zone/initial-resource-mutations.ts';
 import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { connectionsTo, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { objectsApi } from '../../activities/cloud/kubernetes/objects-api.ts';
-import { storedResourceLooks } from '../../activities/zone/initial-resource-queries.ts';
+import { storedResourceQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { readResources } from '../../clients/zones/initial-resources.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { renderedKey, resourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
@@ -161,8 +161,8 @@ async function applyAll(sources: readonly object[], repeats = 1): Promise<void> 
   const named = sources.map((source, at) => ({ name: at === 0 ? 'release' : `release${at}`, ...source }));
   const helm = { program: () => obtain('helm'), kubernetesVersion: TOOLS['kube-apiserver'].version };
   const rendered = await readResources(parse(resourcesSchema, named, 'the test') ?? [], folder, helm);
-  const acts = storedResourceActs(plane.access.kubernetes, clients.s3);
-  const looks = storedResourceLooks(plane.access.kubernetes, clients.s3);
+  const acts = storedResourceMutations(plane.access.kubernetes, clients.s3);
+  const looks = storedResourceQueries(plane.access.kubernetes, clients.s3);
   for (const { digest, text, stages = 0 } of rendered) {
     stored.set(`/store/${renderedKey(digest)}`, text);
     for (let stage = 0; stage < stages; stage++) {

@@ -2,9 +2,13 @@ import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Leased } from '../../activities/runtime/wrappers.ts';
-import { effectActivities } from '../../activities/runtime/handler-activities.ts';
+import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
 import type { Found } from '../../activities/cloud/aws/found.ts';
-import type { EffectSettings, Effect, EffectInput } from '../../activities/runtime/handler-types.ts';
+import type {
+  HandlerSettings,
+  ResourceHandler,
+  HandlerInput,
+} from '../../activities/runtime/handler-types.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import type { Kind, PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
@@ -43,13 +47,13 @@ const whatever = () => () => Promise.resolve();
 /** The four activities of a kind, each called as one attempt. */
 export function effectRunner<K extends Kind>(
   kind: K,
-  effect: Effect<PlanOf<K>, RefOf<K>>,
-  settings: EffectSettings = SETTINGS,
+  effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
+  settings: HandlerSettings = SETTINGS,
 ) {
-  type Input = EffectInput<K> & Partial<Leased>;
-  const activities = effectActivities(kind, effect, { permits: whatever, ...settings }) as Record<
+  type Input = HandlerInput<K> & Partial<Leased>;
+  const activities = handlerActivities(kind, effect, { permits: whatever, ...settings }) as Record<
     string,
-    (input: EffectInput<K> & Leased) => Promise<unknown>
+    (input: HandlerInput<K> & Leased) => Promise<unknown>
   >;
   const call = (verb: string) => async (input: Input, attempt?: Attempt) =>
     inActivity(async () => activities[`${kind}.${verb}`]?.({ lease: { none: 'test' }, ...input }), attempt);
@@ -98,13 +102,13 @@ export const deleteUntilGone = <I>(
 
 /** The activities of some kind. */
 export interface Runner {
-  readonly create: (input: EffectInput, attempt: unknown) => Promise<{ readonly id: string }>;
-  readonly delete: (input: EffectInput) => Promise<void>;
-  readonly describe: (input: EffectInput) => Promise<readonly { readonly ref: { readonly id: string } }[]>;
+  readonly create: (input: HandlerInput, attempt: unknown) => Promise<{ readonly id: string }>;
+  readonly delete: (input: HandlerInput) => Promise<void>;
+  readonly describe: (input: HandlerInput) => Promise<readonly { readonly ref: { readonly id: string } }[]>;
 }
 
 /** Tries again as Temporal does: with the details of the last heartbeat, and knowing how long it has tried. */
-export function persist(runner: Runner, input: EffectInput): Promise<{ readonly id: string }> {
+export function persist(runner: Runner, input: HandlerInput): Promise<{ readonly id: string }> {
   const began = Date.now();
   let heartbeatDetails: unknown;
   const onHeartbeat = (details: unknown) => (heartbeatDetails = details);

@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { freePort } from '../../clients/access/free-port.ts';
 import { connect } from '../../activities/cloud/aws/clients.ts';
-import type { EffectInput } from '../../activities/runtime/handler-types.ts';
-import { createAwsEffects } from '../../activities/index.ts';
+import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
+import { createAwsHandlers } from '../../activities/index.ts';
 import { layersOf, resolveOutputs, type Refs } from '../../domain/plan.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { obtain } from '../../toolchain/index.ts';
@@ -27,7 +27,7 @@ const file = join(folder, 'calls.jsonl');
 after(() => rmSync(folder, { recursive: true }));
 
 const MACHINES = /^(machines|pki|dns|discovery)\//;
-type AnyRunner = Runner & { readonly ready: (input: EffectInput) => Promise<void> };
+type AnyRunner = Runner & { readonly ready: (input: HandlerInput) => Promise<void> };
 
 const skip = await skipWithout('ministack');
 
@@ -39,7 +39,7 @@ test(
     const cloud = await startCloud();
     delete process.env['ZONEWRIGHT_RECORD'];
     try {
-      await makeAndUnmake(createAwsEffects(cloud.clients, { bucket: 'store' }) as never);
+      await makeAndUnmake(createAwsHandlers(cloud.clients, { bucket: 'store' }) as never);
     } finally {
       await cloud.stop();
     }
@@ -75,11 +75,11 @@ async function makeAndUnmake(effects: Record<string, never>): Promise<void> {
   for (const planned of layersOf(steps).flat()) {
     const { step, kind, plan } = planned;
     const runner = effectRunner(kind as Kind, effects[kind] as never) as unknown as AnyRunner;
-    const input = { owner: someOwner(step), plan: resolveOutputs(plan, refs as Refs) } as EffectInput;
+    const input = { owner: someOwner(step), plan: resolveOutputs(plan, refs as Refs) } as HandlerInput;
     const known = await persist(runner, input);
-    await untilSettled(() => runner.ready({ ...input, known } as EffectInput));
+    await untilSettled(() => runner.ready({ ...input, known } as HandlerInput));
     refs.set(step, known);
-    undo.push(() => untilSettled(() => runner.delete({ ...input, known } as EffectInput)));
+    undo.push(() => untilSettled(() => runner.delete({ ...input, known } as HandlerInput)));
   }
   for (const one of undo.reverse()) await one();
 }

@@ -11,8 +11,8 @@ import { GetObjectCommand, ListObjectVersionsCommand, PutObjectCommand } from '@
 import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
 import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
 import { readObject } from '../../activities/cloud/store/objects.ts';
-import { authorityEffect } from '../../activities/pki/authority-handler.ts';
-import { machineCertificatesEffect } from '../../activities/pki/machine-certificates-handler.ts';
+import { authorityHandler } from '../../activities/pki/authority-handler.ts';
+import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import { giveGateSecrets } from '../../activities/pki/gate-secrets.ts';
 import { secretsOn } from '../../activities/pki/placed-services.ts';
 import { giveSecrets } from '../../activities/pki/service-secrets.ts';
@@ -108,7 +108,7 @@ suite('secrets of services', () => {
   /** A zone with one machine, which has its certificates. */
   async function makeZone(number: number, role: 'worker' | 'border'): Promise<typeof worker> {
     const zone = `zone0${number}`;
-    const authorities = effectRunner('authority', authorityEffect(cloud.clients, { bucket }));
+    const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const about = { bucket, prefix: `zones/${zone}/pki`, zone: `${zone}.prod.example.com` };
     const made = AUTHORITY_IDS.map((profile) =>
       authorities.create({ owner: someOwner(`pki/${profile}`), plan: { ...about, profile } }),
@@ -121,7 +121,7 @@ suite('secrets of services', () => {
     files.remove();
     for (const id of profileIds(role))
       await put(machineKeys(`${roleId}:${instanceId}`).request(id), signingRequest(key, id));
-    const effect = machineCertificatesEffect(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
+    const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
     await noteCertificates(
       cloud,
       machine,

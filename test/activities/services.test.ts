@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { serviceActs } from '../../activities/service/service-mutations.ts';
+import { serviceMutations } from '../../activities/service/service-mutations.ts';
 import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
 import { openEtcd } from '../../activities/cloud/etcd/client.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { tellWorkers } from '../../activities/cloud/kubernetes/worker-ports.ts';
-import { disruptionBudgetEffect } from '../../activities/service/disruption-budget-handler.ts';
-import { serviceDefinitionEffect } from '../../activities/service/definition-handlers.ts';
+import { disruptionBudgetHandler } from '../../activities/service/disruption-budget-handler.ts';
+import { serviceDefinitionHandler } from '../../activities/service/definition-handlers.ts';
 import {
-  serviceGenerationEffect,
-  serviceShrinkEffect,
-  serviceWithdrawalEffect,
+  serviceGenerationHandler,
+  serviceShrinkHandler,
+  serviceWithdrawalHandler,
 } from '../../activities/service/rollout-handlers.ts';
-import { looking } from '../../activities/runtime/wrappers.ts';
-import { serviceLooks } from '../../activities/service/service-queries.ts';
+import { asQueries } from '../../activities/runtime/wrappers.ts';
+import { serviceQueries } from '../../activities/service/service-queries.ts';
 import { listPods, readSet } from '../../activities/service/stateful-sets.ts';
 import { definitionKey } from '../../domain/discovery/keys.ts';
 import { NUMBER_LABEL, WITHDRAWN_ANNOTATION } from '../../domain/discovery/values.ts';
@@ -57,8 +57,8 @@ suite('services on a real API server and etcd', () => {
   const api = () => connectKubernetes(plane.access.kubernetes, signal);
   /** Each attempt looks once. */
   const briefly = () => ({ ...plane.access, attemptMs: 0 });
-  const checks = () => looking(serviceLooks(briefly()));
-  const acts = () => serviceActs(briefly());
+  const checks = () => asQueries(serviceQueries(briefly()));
+  const acts = () => serviceMutations(briefly());
   const planOf = (service: string, generation: number, first: number, keep = 0) => ({
     service,
     generation,
@@ -70,10 +70,10 @@ suite('services on a real API server and etcd', () => {
     object: JSON.parse(JSON.stringify(statefulSet({ service, generation, version, first, shape }))) as never,
   });
   const generations = () =>
-    effectRunner('service-generation', serviceGenerationEffect(plane.access, SETTINGS));
+    effectRunner('service-generation', serviceGenerationHandler(plane.access, SETTINGS));
   const withdrawals = () =>
-    effectRunner('service-withdrawal', serviceWithdrawalEffect(plane.access, SETTINGS));
-  const shrinks = () => effectRunner('service-shrink', serviceShrinkEffect(plane.access, SETTINGS));
+    effectRunner('service-withdrawal', serviceWithdrawalHandler(plane.access, SETTINGS));
+  const shrinks = () => effectRunner('service-shrink', serviceShrinkHandler(plane.access, SETTINGS));
 
   /** What projector and router would write. */
   async function route(
@@ -299,7 +299,7 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('a budget is undone to what it was; somebody else’s is not touched', async () => {
-    const budgets = effectRunner('disruption-budget', disruptionBudgetEffect(plane.access));
+    const budgets = effectRunner('disruption-budget', disruptionBudgetHandler(plane.access));
     const read = async () =>
       (await api().policy.readNamespacedPodDisruptionBudget({ name: 'e', namespace: NAMESPACE })).spec
         ?.minAvailable;
@@ -331,7 +331,7 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('a name or port of another service is not taken, and is known once routers are told of it', async () => {
-    const definitions = effectRunner('service-definition', serviceDefinitionEffect(plane.access));
+    const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
     const define = (service: string, publicNames: string[], hostPort?: number) =>
       definitions.create({
         owner: someOwner(`services/${service}/definition`),
@@ -374,7 +374,7 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('of services that ask for one name at the same time one has it', async () => {
-    const definitions = effectRunner('service-definition', serviceDefinitionEffect(plane.access));
+    const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
     const names = Array.from({ length: 8 }, (_, n) => `claims-${n}`);
     const claims = names.map((service) => ({
       owner: someOwner(`services/${service}/definition`),
@@ -391,7 +391,7 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('a definition is undone to what it was', async () => {
-    const definitions = effectRunner('service-definition', serviceDefinitionEffect(plane.access));
+    const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
     const look = async () => (await inActivity(() => checks()['service.look']({ service: 'g' }))).definition;
     const before = { scheme: 'http' as const, publicNames: [], port: 80, drainSeconds: 60 };
     const plan = { service: 'g', definition: { ...before, publicNames: ['www.example.com'] }, before };
@@ -408,7 +408,7 @@ suite('services on a real API server and etcd', () => {
   });
 
   test('a port of a service is open on all workers while it is defined so, also on one that comes later', async () => {
-    const definitions = effectRunner('service-definition', serviceDefinitionEffect(plane.access));
+    const definitions = effectRunner('service-definition', serviceDefinitionHandler(plane.access));
     const addWorker = (name: string, address: string) =>
       api().core.createNode({
         body: { metadata: { name }, status: { addresses: [{ type: 'InternalIP', address }] } },

@@ -6,15 +6,15 @@ import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { signingRequest as requestOf } from '../../agents/host/key-pairs.ts';
 import { openSealed } from '../../agents/host/open-sealed.ts';
-import { authorityEffect } from '../../activities/pki/authority-handler.ts';
-import { bakeActs } from '../../activities/image/bake-mutations.ts';
-import { storeActs } from '../../activities/store/store-mutations.ts';
+import { authorityHandler } from '../../activities/pki/authority-handler.ts';
+import { bakeMutations } from '../../activities/image/bake-mutations.ts';
+import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { connect } from '../../activities/cloud/aws/clients.ts';
 import { readObject } from '../../activities/cloud/store/objects.ts';
 import { seal } from '../../activities/cloud/store/sealing.ts';
 import { stepToken } from '../../activities/runtime/handler-context.ts';
-import { machineCertificatesEffect } from '../../activities/pki/machine-certificates-handler.ts';
-import { storeDocumentEffect } from '../../activities/store/document-handler.ts';
+import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
+import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
 import { machineCertificatesSchema, machineKeys } from '../../domain/machine-config.ts';
 import { AUTHORITY_IDS, SERVICE_ACCOUNT_KEY, SERVICES_AUTHORITY } from '../../domain/pki/authorities.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
@@ -77,7 +77,7 @@ suite('effects of the zone store', () => {
 
   test('a sweep looks at each object once, however many versions of leases there are', async () => {
     for (let n = 0; n < 30; n++) await put('zones/zone11/fence.json', String(n));
-    const effect = storeDocumentEffect(cloud.clients, { bucket });
+    const effect = storeDocumentHandler(cloud.clients, { bucket });
     const documents = effectRunner('store-document', effect);
     const plan = { bucket, key: 'zones/zone11/claim.json', content: {} };
     const owner = { ...someOwner('claim'), zone: 'zone11' };
@@ -94,7 +94,7 @@ suite('effects of the zone store', () => {
   });
 
   test('a document is written once and deleted without a trace', async () => {
-    const effect = storeDocumentEffect(cloud.clients, { bucket });
+    const effect = storeDocumentHandler(cloud.clients, { bucket });
     const documents = effectRunner('store-document', effect);
     const plan = { bucket, key: 'zones/zone03/claim.json', content: { zone: 'zone03', index: [3] } };
     const input = { owner: someOwner('claim'), plan };
@@ -117,7 +117,7 @@ suite('effects of the zone store', () => {
   });
 
   test('an authority is made once; one write decides, and a crash after it is completed', async () => {
-    const effect = authorityEffect(cloud.clients, { bucket });
+    const effect = authorityHandler(cloud.clients, { bucket });
     const authorities = effectRunner('authority', effect);
     const plan = { bucket, prefix: 'zones/zone04/pki', profile: 'etcd', zone: 'zone04.prod.example.com' };
     const input = { owner: someOwner('pki/etcd'), plan };
@@ -148,7 +148,7 @@ suite('effects of the zone store', () => {
   });
 
   test('a certificate whose key is missing is refused, and stays', async () => {
-    const authorities = effectRunner('authority', authorityEffect(cloud.clients, { bucket }));
+    const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const plan = { bucket, prefix: 'zones/zone05/pki', profile: 'etcd', zone: 'zone05.prod.example.com' };
     const input = { owner: someOwner('pki/etcd'), plan };
     const { id } = await authorities.create(input);
@@ -162,14 +162,14 @@ suite('effects of the zone store', () => {
   });
 
   test('a machine gets its certificates once all its requests are there, the same in every attempt', async () => {
-    const authorities = effectRunner('authority', authorityEffect(cloud.clients, { bucket }));
+    const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const prefix = 'zones/zone06/pki';
     const makeAuthority = (profile: string) => {
       const plan = { bucket, prefix, profile, zone: 'zone06.prod.example.com' };
       return authorities.create({ owner: someOwner(`pki/${profile}`), plan });
     };
     for (const profile of AUTHORITY_IDS) await makeAuthority(profile);
-    const effect = machineCertificatesEffect(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
+    const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
     const certificates = effectRunner('machine-certificates', effect);
     const [input] = await knownMachines(cloud, bucket, 6, 'worker', 1);
     assert.ok(input);
@@ -241,14 +241,14 @@ suite('effects of the zone store', () => {
   });
 
   test('a director gets the key of service accounts with its certificates, sealed for itself', async () => {
-    const authorities = effectRunner('authority', authorityEffect(cloud.clients, { bucket }));
+    const authorities = effectRunner('authority', authorityHandler(cloud.clients, { bucket }));
     const [prefix, domain] = ['zones/zone08/pki', 'zone08.prod.example.com'];
     for (const profile of [...AUTHORITY_IDS, SERVICE_ACCOUNT_KEY.id])
       await authorities.create({
         owner: someOwner(`pki/${profile}`),
         plan: { bucket, prefix, profile, zone: domain },
       });
-    const effect = machineCertificatesEffect(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
+    const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
     const certificates = effectRunner('machine-certificates', effect);
     const opened: string[] = [];
     for (const input of await knownMachines(cloud, bucket, 8, 'director', 2)) {
@@ -272,7 +272,7 @@ suite('effects of the zone store', () => {
   });
 
   test('what EC2 and the manifest say otherwise of a machine is not signed', async () => {
-    const effect = machineCertificatesEffect(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
+    const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: SETTINGS.pollMs });
     const certificates = effectRunner('machine-certificates', effect);
     const [worker, other] = await knownMachines(cloud, bucket, 9, 'worker', 2);
     assert.ok(worker && other);
@@ -344,7 +344,7 @@ suite('effects of the zone store', () => {
     assert.equal((await callsOf('DeleteObjects')) - before, 1);
   });
 
-  const acts = () => storeActs(cloud.clients, { bucket });
+  const acts = () => storeMutations(cloud.clients, { bucket });
 
   test('records of an operation are numbered, written once, and repeated without harm', async () => {
     const write = (content: object) =>
@@ -374,7 +374,7 @@ suite('effects of the zone store', () => {
     const { result } = {
       result: (key: string) =>
         inActivity(() =>
-          bakeActs(cloud.clients)['bake.result']({
+          bakeMutations(cloud.clients)['bake.result']({
             bucket,
             key,
             instanceId: 'i-00000000000000000',

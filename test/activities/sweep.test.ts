@@ -1,12 +1,12 @@
 import { CreateTagsCommand, DescribeVpcsCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { accountLooks } from '../../activities/iam/account-queries.ts';
-import { leftoversActs } from '../../activities/zone/sweep-mutations.ts';
-import { sweepLooks, type Sweep } from '../../activities/zone/sweep-queries.ts';
+import { accountQueries } from '../../activities/iam/account-queries.ts';
+import { leftoversMutations } from '../../activities/zone/sweep-mutations.ts';
+import { sweepQueries, type Sweep } from '../../activities/zone/sweep-queries.ts';
 import { connect } from '../../activities/cloud/aws/clients.ts';
-import { createAwsEffects, createPkiEffects } from '../../activities/index.ts';
-import { storeDocumentEffect } from '../../activities/store/document-handler.ts';
+import { createAwsHandlers, createPkiHandlers } from '../../activities/index.ts';
+import { storeDocumentHandler } from '../../activities/store/document-handler.ts';
 import type { Kind, PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import { REGION } from '../sandbox/aws-front.ts';
@@ -25,16 +25,16 @@ suite('sweeps and the account', () => {
 
   const settings = () => ({ ...SETTINGS, bucket, requestTimeoutMs: 1_000 });
   const all = () => ({
-    ...createAwsEffects(cloud.clients, settings()),
-    ...createPkiEffects(cloud.clients, settings()),
+    ...createAwsHandlers(cloud.clients, settings()),
+    ...createPkiHandlers(cloud.clients, settings()),
   });
-  const run = (input: Sweep) => inActivity(() => sweepLooks(cloud.clients, all(), settings()).sweep(input));
+  const run = (input: Sweep) => inActivity(() => sweepQueries(cloud.clients, all(), settings()).sweep(input));
   const remove = (input: Sweep) =>
-    inActivity(() => leftoversActs(cloud.clients, all(), settings())['sweep.remove'](input));
+    inActivity(() => leftoversMutations(cloud.clients, all(), settings())['sweep.remove'](input));
 
   test('a sweep looks for the kinds that it is asked for', async () => {
     const owner = someOwner('vpc');
-    const effects = createAwsEffects(cloud.clients, { bucket });
+    const effects = createAwsHandlers(cloud.clients, { bucket });
     const made = await effectRunner('vpc', effects.vpc).create({ owner, plan: { cidr: '172.16.30.0/23' } });
     const scope = { operation: owner.operation };
     const look = async (kinds: readonly Kind[]) => (await run({ scope, kinds })).left.map(({ id }) => id);
@@ -48,7 +48,7 @@ suite('sweeps and the account', () => {
   test('a sweep finds everything of an operation and removes it in the reverse order', async () => {
     const base = someOwner('base');
     const owner = (step: string): Owner => ({ ...base, step });
-    const effects = createAwsEffects(cloud.clients, { bucket });
+    const effects = createAwsHandlers(cloud.clients, { bucket });
     const make = <K extends keyof typeof effects & Kind>(kind: K, step: string, plan: PlanOf<K>) =>
       untilSettled((attempt) =>
         effectRunner(kind, effects[kind] as never).create({ owner: owner(step), plan }, { attempt }),
@@ -90,7 +90,7 @@ suite('sweeps and the account', () => {
     const { id: allocationId } = await make('elastic-ip', 'eip', {});
     await make('nat-gateway', 'nat', { subnetId, allocationId });
     const plan = { bucket, key: 'zones/zone03/claim.json', content: {} };
-    const documents = effectRunner('store-document', storeDocumentEffect(cloud.clients, { bucket }));
+    const documents = effectRunner('store-document', storeDocumentHandler(cloud.clients, { bucket }));
     await documents.create({ owner: owner('claim'), plan });
 
     const scope = { operation: base.operation };
@@ -121,7 +121,7 @@ suite('sweeps and the account', () => {
   });
 
   test('a sweep spares what shall stay and what belongs to others', async () => {
-    const vpc = effectRunner('vpc', createAwsEffects(cloud.clients, { bucket }).vpc);
+    const vpc = effectRunner('vpc', createAwsHandlers(cloud.clients, { bucket }).vpc);
     const inputs = [1, 2, 3].map((n) => ({
       owner: someOwner('vpc'),
       plan: { cidr: `172.16.${n * 2}.0/23` },
@@ -142,7 +142,7 @@ suite('sweeps and the account', () => {
 
   test('the account is named, and wrong credentials are refused for good', async () => {
     const identity = (clients = cloud.clients) =>
-      inActivity(() => accountLooks(clients)['account.identity']({}));
+      inActivity(() => accountQueries(clients)['account.identity']({}));
     assert.match((await identity()).accountId, /^\d{12}$/);
     const credentials = { accessKeyId: 'AKIANOBODY', secretAccessKey: 'wrong' };
     const strangers = connect({

@@ -7,8 +7,8 @@ import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
-import type { Effect, EffectInput } from '../../activities/runtime/handler-types.ts';
-import { createAwsEffects } from '../../activities/index.ts';
+import type { ResourceHandler, HandlerInput } from '../../activities/runtime/handler-types.ts';
+import { createAwsHandlers } from '../../activities/index.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { AwsError } from '../../sandbox/aws/proxy/call.ts';
 import { renderRefusal } from '../../sandbox/aws/proxy/refusal.ts';
@@ -91,13 +91,13 @@ async function waitersOf(service: string): Promise<Waiters['waiters']> {
 for (const { kind, waiter, plan, told } of WAITS)
   test(`${kind} waits as ${waiter[1]} does`, async () => {
     const [service, name] = waiter;
-    const effects = createAwsEffects(clients, { bucket: 'store' }) as unknown as Record<
+    const effects = createAwsHandlers(clients, { bucket: 'store' }) as unknown as Record<
       string,
-      Effect<never, never>
+      ResourceHandler<never, never>
     >;
     const runner = effectRunner(kind, effects[kind]!);
     const known = { id: 'x', changeId: 'C1' };
-    const input = { owner: someOwner(kind), plan, known } as unknown as EffectInput<Kind>;
+    const input = { owner: someOwner(kind), plan, known } as unknown as HandlerInput<Kind>;
     const { acceptors = [] } = (await waitersOf(service))[name] ?? {};
     assert.ok(acceptors.length > 0);
     for (const { state, matcher, expected } of acceptors) {

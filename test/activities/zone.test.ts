@@ -5,13 +5,13 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, before, suite, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { etcdActs } from '../../activities/etcd/member-mutations.ts';
-import { initialResourceActs } from '../../activities/zone/initial-resource-mutations.ts';
-import { objectLooks } from '../../activities/zone/initial-resource-queries.ts';
-import { kubernetesLooks } from '../../activities/node/control-plane-queries.ts';
-import { podActs } from '../../activities/node/probe-pod-mutations.ts';
+import { etcdMutations } from '../../activities/etcd/member-mutations.ts';
+import { initialResourceMutations } from '../../activities/zone/initial-resource-mutations.ts';
+import { objectQueries } from '../../activities/zone/initial-resource-queries.ts';
+import { kubernetesQueries } from '../../activities/node/control-plane-queries.ts';
+import { podMutations } from '../../activities/node/probe-pod-mutations.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { nodeAdmissionEffect } from '../../activities/node/node-handlers.ts';
+import { nodeAdmissionHandler } from '../../activities/node/node-handlers.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { effectRunner, inActivity, SETTINGS, someOwner, untilSettled } from './run-effect.ts';
@@ -28,11 +28,13 @@ suite('what the worker of a zone does', () => {
   after(() => plane.stop());
 
   const api = () => connectKubernetes(plane.access.kubernetes, signal);
-  const checks = () => kubernetesLooks(plane.access.kubernetes);
+  const checks = () => kubernetesQueries(plane.access.kubernetes);
 
   test('etcd is asked until it takes a write and gives it back; another size is waited for', async () => {
     const health = (members?: number) =>
-      inActivity(() => etcdActs(plane.access.etcd)['etcd.health'](members === undefined ? {} : { members }));
+      inActivity(() =>
+        etcdMutations(plane.access.etcd)['etcd.health'](members === undefined ? {} : { members }),
+      );
     const { members } = await untilSettled(() => health(1));
     assert.deepEqual(
       members.map(({ name, isLearner }) => [name, isLearner]),
@@ -42,14 +44,14 @@ suite('what the worker of a zone does', () => {
     await assert.rejects(health(3), /1 of 3 have started/);
     const nobody = { ...plane.access.etcd, endpoints: ['https://127.0.0.1:1'] };
     await assert.rejects(
-      inActivity(() => etcdActs(nobody)['etcd.health']({})),
+      inActivity(() => etcdMutations(nobody)['etcd.health']({})),
       { type: 'NotYet' },
     );
   });
 
   test('the API server is waited for; who is not known to it is refused', async () => {
     const ready = (access = plane.access.kubernetes) =>
-      inActivity(() => kubernetesLooks(access)['apiserver.ready']({}));
+      inActivity(() => kubernetesQueries(access)['apiserver.ready']({}));
     await untilSettled(() => ready());
     const nobody = { ...plane.access.kubernetes, server: 'https://127.0.0.1:1' };
     await assert.rejects(ready(nobody), { type: 'CloudUnavailable' });
@@ -80,7 +82,7 @@ suite('what the worker of a zone does', () => {
   });
 
   test('a node is admitted once it is ready, and only that of the very instance', async () => {
-    const effect = nodeAdmissionEffect(plane.access.kubernetes, SETTINGS);
+    const effect = nodeAdmissionHandler(plane.access.kubernetes, SETTINGS);
     const admission = effectRunner('node-admission', effect);
     const plan = { node: NODE, instanceId: INSTANCE, labels: { 'zonewright.dev/pool': 'general' } };
     const input = { owner: someOwner('admission'), plan };
@@ -121,7 +123,7 @@ suite('what the worker of a zone does', () => {
 
   test('a pod must answer with what it was given, and find names', async () => {
     const [server, port] = await serve();
-    const check = podActs(plane.access.kubernetes, port);
+    const check = podMutations(plane.access.kubernetes, port);
     const names = ['border-0.example.com'];
     const answers = () => inActivity(() => check['pod.answers']({ name: 'health-1', names }));
     try {
@@ -153,8 +155,8 @@ suite('what the worker of a zone does', () => {
   });
 
   test('objects of any kind are applied once, however often, and waited for', async () => {
-    const acts = initialResourceActs(plane.access.kubernetes);
-    const looks = objectLooks(plane.access.kubernetes);
+    const acts = initialResourceMutations(plane.access.kubernetes);
+    const looks = objectQueries(plane.access.kubernetes);
     const names = { plural: 'widgets', singular: 'widget', kind: 'Widget', listKind: 'WidgetList' };
     const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
     const versions = [{ name: 'v1', served: true, storage: true, schema }];

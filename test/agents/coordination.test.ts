@@ -14,11 +14,11 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { serviceDefinitionEffect } from '../../activities/service/definition-handlers.ts';
+import { serviceDefinitionHandler } from '../../activities/service/definition-handlers.ts';
 import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
 import { limitCoordination } from '../../activities/service/coordination-quota.ts';
 import { forgetCoordination } from '../../activities/service/definitions.ts';
-import { discoveryLooks } from '../../activities/service/discovery-queries.ts';
+import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import { openDiscovery } from '../../agents/discovery/client.ts';
 import { routingProblems } from '../../domain/discovery/routers.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -52,7 +52,7 @@ suite('coordination', () => {
   };
   const define = async (service: string) => {
     const { definition } = recordedService(service, { service_credentials: watch.service_credentials });
-    const effect = serviceDefinitionEffect({ discovery: await operator(), kubernetes: NOBODY });
+    const effect = serviceDefinitionHandler({ discovery: await operator(), kubernetes: NOBODY });
     const runner = effectRunner('service-definition', effect);
     const input = { owner: someOwner(), plan: { service, definition } };
     await runner.create(input);
@@ -143,7 +143,7 @@ suite('coordination', () => {
     await assert.rejects(write(hoarder, 'hoarder/more'), /permission denied/);
     assert.equal((await hoarder.get('/coordination/hoarder/1').string())?.length, 2 ** 20);
     await write(modest, 'modest/one');
-    const seen = await inActivity(() => discoveryLooks(access)['discovery.look']({}));
+    const seen = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.match(routingProblems(seen).join(), /"hoarder" keeps more than 64 MB in the zone's etcd/);
 
     // As a lease would, or somebody who looks after the zone. That it may write again must not hang on one key.
@@ -152,7 +152,7 @@ suite('coordination', () => {
     await root.delete().prefix('/coordination/hoarder/').exec();
     assert.deepEqual(await limitCoordination(access), {});
     await write(hoarder, 'hoarder/again');
-    const after = await inActivity(() => discoveryLooks(access)['discovery.look']({}));
+    const after = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.doesNotMatch(routingProblems(after).join(), /hoarder/);
     for (const client of [hoarder, modest, root]) client.close();
   });

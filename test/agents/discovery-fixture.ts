@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from '../../clients/access/free-port.ts';
 import { createAuthority, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
-import { discoveryMemberEffect } from '../../activities/etcd/member-handlers.ts';
+import { discoveryMemberHandler } from '../../activities/etcd/member-handlers.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import { openDiscovery, type DiscoveryAccess } from '../../agents/discovery/client.ts';
 import { ensureKey, signingRequest } from '../../agents/host/key-pairs.ts';
@@ -154,7 +154,7 @@ export class TestDiscovery {
 
   /** Lets machines in as an operation does. */
   async members() {
-    const effect = discoveryMemberEffect(await this.access('border', BORDER, 'discovery-operator'));
+    const effect = discoveryMemberHandler(await this.access('border', BORDER, 'discovery-operator'));
     const runner = effectRunner('discovery-member', effect);
     const input = (plan: PlanOf<'discovery-member'>) => ({ owner: someOwner(plan.machine), plan });
     return {

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from '../../clients/access/free-port.ts';
 import { RouterConfiguration } from '../../agents/router/configuration.ts';
 import { readRouting } from '../../activities/service/routing.ts';
-import { discoveryLooks } from '../../activities/service/discovery-queries.ts';
+import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import {
   CHANGED_KEY,
@@ -468,7 +468,7 @@ suite('discovery', { timeout: 240_000 }, () => {
     await announce('a', 'web', 2, one.address);
     await routed('web', [1, 2]);
     await inActivity(async () =>
-      discoveryLooks(rootAccess)['discovery.loaded']({ revision: await revisionOf('web') }),
+      discoveryQueries(rootAccess)['discovery.loaded']({ revision: await revisionOf('web') }),
     );
     other.close();
     await eventually(async () => (await report())?.error === undefined, 'it has the port');
@@ -546,7 +546,7 @@ suite('discovery', { timeout: 240_000 }, () => {
 
   test('a zone’s worker waits for routers, and gives a silent one up after its lease and a reload', async () => {
     const loaded = (revision: number, age: number) =>
-      inActivity(() => discoveryLooks(rootAccess)['discovery.loaded']({ revision }), { age });
+      inActivity(() => discoveryQueries(rootAccess)['discovery.loaded']({ revision }), { age });
     assert.deepEqual(await untilSettled(() => loaded(1, 0)), { routers: [BORDER], silent: [] });
     await root.put('/borders/i-0ffffffffffffffff').value('{"name":"border-1"}');
     await assert.rejects(loaded(1, 0), /"i-0ffffffffffffffff" is silent/);

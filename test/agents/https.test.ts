@@ -8,7 +8,7 @@ import { createServer as createTlsServer, request } from 'node:https';
 import { after, afterEach, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type PeerCertificate } from 'node:tls';
-import { discoveryLooks } from '../../activities/service/discovery-queries.ts';
+import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import { createAuthority } from '../../activities/pki/authority.ts';
 import type { KeyPair } from '../../activities/pki/certificate.ts';
 import { openDiscovery } from '../../agents/discovery/client.ts';
@@ -205,7 +205,7 @@ suite('public names by HTTPS', { timeout: 540_000 }, () => {
     }
     await assert.rejects(shown('127.0.0.1', LOST), /alert/);
     const access = await discovery!.access('border', BORDER, 'discovery-operator');
-    const { certificates = {} } = await inActivity(() => discoveryLooks(access)['discovery.look']({}));
+    const { certificates = {} } = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.deepEqual(Object.keys(certificates).toSorted(), [`border.${DOMAIN}`, LOST, SHOP, WEB].toSorted());
     const { renewAt = '', notAfter = '' } = certificates[WEB] ?? {};
     const late = lateAt(Date.parse(renewAt), Date.parse(notAfter)) / 1_000;

@@ -5,7 +5,7 @@ import { fetch } from 'undici';
 import { keptLogs, type Whose } from '../../clients/access/stored-logs.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { DAY, MINUTE } from '../../domain/durations.ts';
-import type { LogLine, LogWish } from '../../domain/logs/logs.ts';
+import type { LogLine, LogFilter } from '../../domain/logs/logs.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { obtainAll } from '../../toolchain/index.ts';
 import { TestLogs, TestMachine } from './log-fixture.ts';
@@ -41,13 +41,13 @@ suite('logs of a zone', { timeout: 240_000 }, () => {
   });
   after(() => logs?.stop());
 
-  async function search(whose: Whose, wish: LogWish, machines?: ReadonlyMap<string, string>) {
+  async function search(whose: Whose, wish: LogFilter, machines?: ReadonlyMap<string, string>) {
     const lines: LogLine[] = [];
     const asked = { whose, wish, ...(machines && { machines }) };
     await keptLogs(logs.store, asked, (line) => lines.push(line), never);
     return lines.toSorted((a, b) => a.at.localeCompare(b.at));
   }
-  const found = async (whose: Whose, wish: LogWish): Promise<string[]> =>
+  const found = async (whose: Whose, wish: LogFilter): Promise<string[]> =>
     (await search(whose, wish)).map(textOf);
 
   test('are found by machine, by service and instance, and by what they say', async () => {

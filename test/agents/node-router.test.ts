@@ -4,7 +4,7 @@ import type { Etcd3 } from 'etcd3';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { behind, readRouting, undrained } from '../../activities/service/routing.ts';
-import { discoveryLooks } from '../../activities/service/discovery-queries.ts';
+import { discoveryQueries } from '../../activities/service/discovery-queries.ts';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import { agentKey, definitionKey, nodeRouterKey, presenceKey } from '../../domain/discovery/keys.ts';
 import { freePort } from '../../clients/access/free-port.ts';
@@ -93,7 +93,7 @@ suite('a router on every node', { timeout: 120_000 }, () => {
     }, 'the border routes to both');
     assert.match(behind(late).join(), new RegExp(`^router of ${node} is at \\d+, not yet at revision`));
     assert.equal(undrained(late, late.revision).length, 1);
-    const { nodeRouters } = await inActivity(() => discoveryLooks(access)['discovery.look']({}));
+    const { nodeRouters } = await inActivity(() => discoveryQueries(access)['discovery.look']({}));
     assert.deepEqual([nodeRouters?.count, nodeRouters?.upToDate], [1, 0]);
     const { kvs } = await root.get(nodeRouterKey(node)).exec();
     const { TTL } = await root.leaseClient.leaseTimeToLive({ ID: kvs[0]!.lease });

@@ -1,7 +1,7 @@
 /** What a border does for hosts that are not EC2, with a real zone store. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { hostEffect } from '../../activities/machine/host-handler.ts';
+import { hostHandler } from '../../activities/machine/host-handler.ts';
 import { OWN_KEYS } from '../../agents/host/relayed-store.ts';
 import { openMachineStore, type MachineStore } from '../../agents/host/store.ts';
 import { relay, type Asked } from '../../agents/relay/relay.ts';
@@ -31,7 +31,7 @@ suite('a host', () => {
 
   async function invited(forMs = 600_000) {
     const id = `i-ffff${String(++count).padStart(12, '0')}`;
-    const hosts = effectRunner('host', hostEffect(cloud.clients, PLACE));
+    const hosts = effectRunner('host', hostHandler(cloud.clients, PLACE));
     const plan = {
       id,
       zone: PLACE.zone,

@@ -4,7 +4,7 @@ import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { NativeConnection, Worker } from '@temporalio/worker';
 import { withDiscovery } from '../../activities/cloud/etcd/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
-import { createZoneLooks } from '../../activities/zone.ts';
+import { createZoneQueries } from '../../activities/zone.ts';
 import { NUMBER_LABEL, SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
@@ -170,7 +170,7 @@ export class LivingZone {
       Worker.create({
         connection,
         taskQueue: zoneQueue(this.manifest.zone),
-        activities: createZoneLooks(this.#plane.access),
+        activities: createZoneQueries(this.#plane.access),
       }),
     ]);
     const running = Promise.all(workers.map((worker) => worker.run()));

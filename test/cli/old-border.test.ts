@@ -9,9 +9,9 @@ import type { ActivityFailure } from '@temporalio/client';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { stringify } from 'yaml';
-import { planActs, planChecks, planMeans } from '../../activities/operation/plan-mutations.ts';
+import { planMutations, planChecks, planMeans } from '../../activities/operation/plan-mutations.ts';
 import { planStore } from '../../activities/cloud/store/plans.ts';
-import { servicesRecordLooks } from '../../activities/service/record-queries.ts';
+import { servicesRecordQueries } from '../../activities/service/record-queries.ts';
 import { createAuthority } from '../../activities/pki/authority.ts';
 import { findZoneImage } from '../../clients/images/source-image.ts';
 import type { Documents } from '../../clients/terminal/documents.ts';
@@ -195,7 +195,7 @@ test('an activity that the border lacks fails without a retry, and names the fix
 
 test('a workflow that is started directly is refused by its first activities', async () => {
   const { clients } = cloud;
-  const acts = planActs(
+  const acts = planMutations(
     planStore(clients.s3, BUCKET),
     planMeans(clients, BUCKET),
     planChecks(clients, BUCKET),
@@ -205,7 +205,7 @@ test('a workflow that is started directly is refused by its first activities', a
   await assert.rejects(inActivity(restore), { type: 'Conflict', message: MIGRATE });
   const roll = new MockActivityEnvironment({ workflowType: 'RollingServiceUpdate' });
   const first = () =>
-    servicesRecordLooks(clients)['services.ground']({ bucket: BUCKET, zone: 'zone03', services: [] });
+    servicesRecordQueries(clients)['services.ground']({ bucket: BUCKET, zone: 'zone03', services: [] });
   await assert.rejects(roll.run(first), { type: 'Conflict', message: MIGRATE });
 });
 
@@ -215,7 +215,7 @@ test('an image of 0.1.0 is refused for a new zone, by the client and by the plan
   const { spec } = await readZoneSpec(join(ROOT, 'examples/zone.yaml'));
   const found = await findZoneImage(clients, imageId, spec);
   assert.match('expected' in found ? found.expected : found.id, expected);
-  const acts = planActs(
+  const acts = planMutations(
     planStore(clients.s3, BUCKET),
     planMeans(clients, BUCKET),
     planChecks(clients, BUCKET),

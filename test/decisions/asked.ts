@@ -1,7 +1,7 @@
-import type { Acts, Looks } from '../../activities/index.ts';
+import type { MutationActivities, QueryActivities } from '../../activities/index.ts';
 import type { World } from './world.ts';
 
-type Asked = Looks & Acts;
+type Asked = QueryActivities & MutationActivities;
 
 /** What each look and act answers where nothing is amiss. A new one does not compile before it has an answer here. */
 export type Answers = {

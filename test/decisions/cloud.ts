@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import type { EffectInput } from '../../activities/runtime/handler-types.ts';
+import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
 import { NotYet, ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import { kinds, type Kind } from '../../domain/resources/index.ts';
@@ -132,8 +132,8 @@ export class Cloud {
   #usual(activity: string, input: unknown, world: World): unknown {
     if (!isEffect(activity)) return answers[activity as keyof Answers](input as never, world);
     const [kind, verb] = activity.split('.') as [Kind, string];
-    if (verb === 'create') return world.create(kind, input as EffectInput);
-    if (verb === 'delete') world.remove(kind, input as EffectInput);
+    if (verb === 'create') return world.create(kind, input as HandlerInput);
+    if (verb === 'delete') world.remove(kind, input as HandlerInput);
     return undefined;
   }
 }
@@ -141,4 +141,4 @@ export class Cloud {
 const isEffect = (activity: string): boolean => !(activity in answers);
 
 const callOf = (activity: string, input: unknown): string =>
-  isEffect(activity) ? `${activity} ${(input as EffectInput).owner.step}` : activity;
+  isEffect(activity) ? `${activity} ${(input as HandlerInput).owner.step}` : activity;

@@ -1,7 +1,7 @@
 import { planners, type PlanMeans } from '../../domain/planners.ts';
 import { pageOf, pageKey } from '../../domain/store/operation-text.ts';
 import { partOfPlan, planInput, splitPlan } from '../../domain/store/plan.ts';
-import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
@@ -15,7 +15,7 @@ const meansOf = (world: World): PlanMeans => ({
   userData: { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData },
   sources: {
     manifest: async () => manifestOf(world),
-    ground: async () => ({ ...groundOf(manifestOf(world), undefined), recorded: world.services }),
+    ground: async () => ({ ...zoneStateOf(manifestOf(world), undefined), recorded: world.services }),
     services: async (digest) => sentTo(world, digest),
     recordSets: async () => world.recordSets,
     backup: async (zone, backup) =>

@@ -1,4 +1,4 @@
-import { wishHash } from '../../domain/services/plan/change.ts';
+import { queuedChangeHash } from '../../domain/services/plan/change.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { fails, inTurn, USUAL } from './cloud.ts';
@@ -14,7 +14,7 @@ const taken = { gone: ['services/web/g1'], left: ['services/web/g2'] };
 
 const queued = (wanted: ServiceSpec) => {
   const wish = { service: 'web', spec: wanted, options: rollOptionsSchema.parse({}) };
-  return { ...wish, queued: true, approvedPlan: wishHash('zone03', wish) };
+  return { ...wish, queued: true, approvedPlan: queuedChangeHash('zone03', wish) };
 };
 
 const phases = [

@@ -1,5 +1,5 @@
 import { parse } from '../../domain/input/parse.ts';
-import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema, servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { generationSteps } from '../../workflows/service/steps.ts';
@@ -24,7 +24,7 @@ export function withSent(world: World, ...sent: readonly ServicesSpec[]): World 
 export function withServices(world: World, services: ServicesSpec): World {
   const copy = world.copy();
   const { zone = '', domain = '', environment = '', createdAt: at = '' } = world.manifest ?? {};
-  const workers = world.manifest ? groundOf(world.manifest, undefined).workers : [];
+  const workers = world.manifest ? zoneStateOf(world.manifest, undefined).workers : [];
   for (const [service, spec] of Object.entries(services)) {
     const options = rollOptionsSchema.parse({});
     const plan = planRoll({ zone, service, spec, domain, running: [], workers, options });

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { SweepScope } from '../../activities/cloud/aws/found.ts';
-import type { EffectInput } from '../../activities/runtime/handler-types.ts';
+import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { BackupState } from '../../domain/etcd/catalogue.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import type { OperationType } from '../../domain/operations.ts';
@@ -12,7 +12,7 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import type { RecordSetSeen } from '../../domain/zone/dns/environment-records.ts';
 
 export type Ref = Readonly<Record<string, unknown>> & { readonly id: string };
-export type Effected = Pick<EffectInput, 'owner' | 'plan' | 'known'>;
+export type Effected = Pick<HandlerInput, 'owner' | 'plan' | 'known'>;
 
 interface Thing {
   readonly kind: Kind;

@@ -1,5 +1,5 @@
 import { ZonewrightError } from '../../domain/errors.ts';
-import { groundOf, movedServices, specsOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf, movedServices, specsOf } from '../../domain/services/plan/zone-state.ts';
 import { servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { destroyHash, nextToGo } from '../../domain/zone/operations/destroy.ts';
@@ -113,7 +113,7 @@ export const zoneStore: Pick<Answers, OfManifest> = {
     return { recorded: Object.fromEntries(recorded) };
   },
   'services.moved': (_name, world) => {
-    const ground = { ...groundOf(manifestOf(world), undefined), recorded: world.services };
+    const ground = { ...zoneStateOf(manifestOf(world), undefined), recorded: world.services };
     world.services = { ...world.services, ...movedServices(ground) };
   },
   'services.note': ({ services }, world) => {

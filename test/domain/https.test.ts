@@ -8,7 +8,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { endpointsIn } from '../../domain/services/spec/endpoints.ts';
-import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { definitionIn } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { urlsOf } from '../../domain/services/state/urls.ts';
@@ -67,7 +67,7 @@ const known = { service_credentials: [{ name: 'web' }] };
 
 test('an endpoint without a scheme is https where there are certificates, and published nowhere else', () => {
   const definedIn = (spec: Parameters<typeof activeZone>[0]) => {
-    const ground = groundOf({ ...activeZone(spec), made: [] }, undefined);
+    const ground = zoneStateOf({ ...activeZone(spec), made: [] }, undefined);
     const { web } = endpointsIn(ground, read(known));
     const definition = definitionIn('web', web!, ground.publicDomain ?? ground.domain);
     return [definition.scheme, definition.publicNames, urlsOf('web', definition, ground)];
@@ -81,7 +81,7 @@ test('an endpoint without a scheme is https where there are certificates, and pu
 });
 
 test('a service that routers could not know by its certificate is refused there', () => {
-  const ground = groundOf({ ...activeZone({ https }), made: [] }, undefined);
+  const ground = zoneStateOf({ ...activeZone({ https }), made: [] }, undefined);
   assert.throws(
     () => endpointsIn(ground, read({})),
     (error) => error instanceof InvalidInput && /web\.public_endpoints\[0\]\.scheme/.test(error.message),
@@ -115,12 +115,12 @@ test('borders reach whom they ask also at a port of its own', () => {
 test('a service for who is signed in is reached by its own names alone, and runs where people can sign in', () => {
   const endpoint = (more: object) => ({ name: 'www', port: 8443, scheme: 'http', ...more });
   const staff = read({ public_endpoints: [endpoint({ enable_sso_proxy: true })] });
-  const ground = groundOf({ ...activeZone({ https, signIn }), made: [] }, undefined);
+  const ground = zoneStateOf({ ...activeZone({ https, signIn }), made: [] }, undefined);
   const definition = definitionIn('web', endpointsIn(ground, staff)['web']!, DOMAIN);
   assert.equal(definition.signIn, true);
   assert.deepEqual(urlsOf('web', definition, ground), [`https://web.${DOMAIN}/`, `https://www.${DOMAIN}/`]);
   assert.throws(
-    () => endpointsIn(groundOf({ ...activeZone({ https }), made: [] }, undefined), staff),
+    () => endpointsIn(zoneStateOf({ ...activeZone({ https }), made: [] }, undefined), staff),
     /web\.public_endpoints\[0\]\.enable_sso_proxy: true .*no "signIn"/,
   );
   const open = endpoint({ name: 'open' });

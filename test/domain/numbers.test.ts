@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { planChange } from '../../domain/services/plan/change.ts';
 import { planRoll, rollOptionsSchema, type RollRequest } from '../../domain/services/plan/roll.ts';
-import { shapeOf, versionOf, withoutEffect } from '../../domain/services/kubernetes/shape.ts';
+import { shapeOf, versionOf, withoutHandler } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 
@@ -97,6 +97,6 @@ test('what Kubernetes would refuse, or no container could run with, is refused',
 });
 
 test('a plan points out memory that was probably meant as mebibytes', () => {
-  assert.match(withoutEffect('web', withResources({ memory: 2048 }).spec).join(), /"2048" is less than 1Mi/);
-  assert.deepEqual(withoutEffect('web', withResources({ memory: '1Mi' }).spec), []);
+  assert.match(withoutHandler('web', withResources({ memory: 2048 }).spec).join(), /"2048" is less than 1Mi/);
+  assert.deepEqual(withoutHandler('web', withResources({ memory: '1Mi' }).spec), []);
 });

@@ -14,7 +14,7 @@ import {
   type ChangeRequest,
 } from '../../domain/services/plan/change.ts';
 import { changesText } from '../../domain/services/plan/difference.ts';
-import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import { withRevision, type Revision } from '../../domain/services/state/revisions.ts';
 import { planRoll, rollOptionsSchema } from '../../domain/services/plan/roll.ts';
@@ -148,7 +148,7 @@ test('only the services that are meant are planned, and none takes what the othe
       },
     ]),
   );
-  const ground: ServicesGround = {
+  const ground: ZoneState = {
     zone: 'zone03',
     environment: 'example.com',
     domain: 'example.com',

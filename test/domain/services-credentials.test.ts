@@ -9,7 +9,7 @@ import {
   serviceProfiles,
   wantedSchema,
 } from '../../domain/services/spec/credentials.ts';
-import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import { isForWorker, placeService, placeWithout } from '../../domain/services/plan/placement.ts';
 import { planRoll, rollOptionsSchema, rollText } from '../../domain/services/plan/roll.ts';
@@ -125,7 +125,7 @@ test('a zone of an earlier version, which has no authority for them, refuses suc
   const made = zone.made.filter(({ step }) => step !== 'pki/services');
   const plan = (manifest: typeof zone, credentials: readonly object[]) =>
     planApply({
-      ground: { ...groundOf(manifest, undefined), workers: someWorkers(3) },
+      ground: { ...zoneStateOf(manifest, undefined), workers: someWorkers(3) },
       services: { web: spec(credentials), other: spec([]) },
       running: {},
       options: rollOptionsSchema.parse({}),

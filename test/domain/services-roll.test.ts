@@ -11,7 +11,7 @@ import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { applyText, planApply } from '../../domain/services/plan/apply.ts';
 import { mustChange } from '../../domain/services/plan/change.ts';
-import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import { disruptionBudget, statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
@@ -177,7 +177,7 @@ test('a generation is a StatefulSet without pods that begins at its number and i
   );
 });
 
-const ground = (recorded: ServicesGround['recorded'] = {}): ServicesGround => ({
+const ground = (recorded: ZoneState['recorded'] = {}): ZoneState => ({
   zone: 'zone03',
   environment: 'example.com',
   domain: 'zone03.example.com',

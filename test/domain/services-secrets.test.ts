@@ -5,7 +5,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { whyNotUp } from '../../domain/failures/pod.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
-import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { withRegistrations } from '../../domain/services/state/registrations.ts';
@@ -148,7 +148,7 @@ test('a plan names each with its version, and is refused where nobody said which
 test('a secret that was set again is a change of the plan, and replaces the instances', () => {
   const zone = activeZone();
   const made = zone.made.filter(({ kind }) => kind !== 'node-admission');
-  const ground = { ...groundOf({ ...zone, made }, undefined), workers: someWorkers(1) };
+  const ground = { ...zoneStateOf({ ...zone, made }, undefined), workers: someWorkers(1) };
   const before = given([{ name: 'database-password', version: OLD }]);
   const plan = (spec: ServicesSpec[string]) => {
     const runs = { generation: 1, version: versionOf(shapeOf(before)), first: 1, count: 1 };
@@ -207,7 +207,7 @@ test('a client of the provider comes as two secrets, with a version that another
     return parse(servicesSchema, { web: { oauth2_clients: clients, containers, ...more } }, 'services.yml');
   };
   const at = '2030-01-31T12:00:00.000Z';
-  const place = { ...groundOf({ ...activeZone(), made: [] }, undefined), recordedAt: at };
+  const place = { ...zoneStateOf({ ...activeZone(), made: [] }, undefined), recordedAt: at };
   const versioned = (clients: readonly object[], from = place) =>
     withRegistrations(from, read(clients))['web'] ?? assert.fail();
   const shop = versioned([{ name: 'shop' }]);

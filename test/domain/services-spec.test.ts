@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { parse as parseYaml } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { shapeOf, versionOf, withoutEffect } from '../../domain/services/kubernetes/shape.ts';
+import { shapeOf, versionOf, withoutHandler } from '../../domain/services/kubernetes/shape.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { taken } from '../../domain/services/spec/validation.ts';
 import { words } from '../../domain/services/spec/shell-words.ts';
@@ -81,14 +81,14 @@ web:
 
 test('what is parsed and does nothing yet is said in one sentence each', () => {
   const { myservice } = read(STATIC);
-  const said = withoutEffect('myservice', myservice!);
+  const said = withoutHandler('myservice', myservice!);
   assert.equal(said.length, 2);
   assert.match(said.join('\n'), /type of public_endpoints/);
   assert.match(
     said.join('\n'),
     /"myservice" is https.* and is not published: the zone's file has no "https"/,
   );
-  const other = withoutEffect('myservice', read(CONTAINERS)['myservice']!).join('\n');
+  const other = withoutHandler('myservice', read(CONTAINERS)['myservice']!).join('\n');
   assert.match(other, /image "redis" has neither tag nor digest/);
   assert.doesNotMatch(other, /myapp/);
 });

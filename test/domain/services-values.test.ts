@@ -13,7 +13,7 @@ import { changeText, planChange, type ServiceChange } from '../../domain/service
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/service.ts';
-import { shapeOf, versionOf, withoutEffect } from '../../domain/services/kubernetes/shape.ts';
+import { shapeOf, versionOf, withoutHandler } from '../../domain/services/kubernetes/shape.ts';
 import { someWorkers } from './workers.ts';
 
 const seed = Number(process.env['ZONEWRIGHT_SEED'] ?? 1) || 1;
@@ -277,10 +277,10 @@ suite('plans', () => {
   });
 
   test('a reference to a variable gets a note, and a command substitution does not', () => {
-    assert.deepEqual(withoutEffect('web', stored({ args: ['--id=$(ZONEWRIGHT_INSTANCE)'] })), [
+    assert.deepEqual(withoutHandler('web', stored({ args: ['--id=$(ZONEWRIGHT_INSTANCE)'] })), [
       `web: container "app" gets $(ZONEWRIGHT_INSTANCE) as written; for the variable's value, start it with sh -c and write "$ZONEWRIGHT_INSTANCE"`,
     ]);
-    assert.deepEqual(withoutEffect('web', stored({ args: ['sh', '-c', 'echo $(hostname) $$'] })), []);
+    assert.deepEqual(withoutHandler('web', stored({ args: ['sh', '-c', 'echo $(hostname) $$'] })), []);
   });
 
   // The versions were computed by the code of 0.2.0.

@@ -4,7 +4,7 @@ import { parse } from '../../domain/input/parse.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { planLabels, wantedLabels } from '../../domain/zone/operations/label.ts';
 import { withMade } from '../../domain/zone/state/manifest.ts';
-import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { groupLabels } from '../../domain/zone/spec/node-labels.ts';
 import { activeZone } from '../decisions/zones.ts';
 
@@ -40,7 +40,7 @@ test('the manifest places services by the groups that a node is given', () => {
   assert.match(plan.services['web'] ?? '', /may run here from its next change on/);
   const labelled = withMade(manifest, plan.admission, manifest.updatedAt);
   const groupsOf = (one: typeof manifest) =>
-    groundOf(one, undefined).workers.find((worker) => worker.machine === machine)?.groups;
+    zoneStateOf(one, undefined).workers.find((worker) => worker.machine === machine)?.groups;
   assert.deepEqual([groupsOf(manifest), groupsOf(labelled)], [[], ['frontends']]);
 
   const { services, admission } = planLabels(labelled, web({ [machine]: plan.instanceId }), {

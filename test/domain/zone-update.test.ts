@@ -9,7 +9,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { zoneSpec } from './zone-fixtures.ts';
 import { ruleChanges } from '../../domain/zone/operations/amend.ts';
-import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 
 const medium = (count: number) => ({ instanceType: 't3.medium', count });
 const large = (count: number) => ({ instanceType: 'm6i.large', count });
@@ -157,7 +157,7 @@ test('a change of ports that was ended half way is taken to whatever the next on
 test('a machine without pods is given no services, and stands in for none with pods', () => {
   const manifest = activeZone({ workers: [{ ...medium(1), pods: false }, medium(1)] }).manifest!;
   assert.deepEqual(
-    groundOf(manifest, undefined).workers.map(({ machine }) => machine),
+    zoneStateOf(manifest, undefined).workers.map(({ machine }) => machine),
     ['worker-1'],
   );
   assert.deepEqual(moves([medium(2)], undefined, manifest), ['worker-0>worker-2']);

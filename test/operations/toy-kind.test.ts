@@ -5,10 +5,10 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import { storeActs } from '../../activities/store/store-mutations.ts';
-import { sweepLooks } from '../../activities/zone/sweep-queries.ts';
+import { storeMutations } from '../../activities/store/store-mutations.ts';
+import { sweepQueries } from '../../activities/zone/sweep-queries.ts';
 import { connect, type Clients } from '../../activities/cloud/aws/clients.ts';
-import { effectActivities } from '../../activities/runtime/handler-activities.ts';
+import { handlerActivities } from '../../activities/runtime/handler-activities.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { VOLUME } from './toy-kind/volume.ts';
@@ -46,9 +46,9 @@ suite('a kind of resource that is added', () => {
         ...common,
         taskQueue: QUEUES.aws,
         activities: {
-          ...effectActivities(VOLUME, effect as never, settings),
-          ...sweepLooks(clients, { [VOLUME]: effect }, settings),
-          ...storeActs(clients, settings),
+          ...handlerActivities(VOLUME, effect as never, settings),
+          ...sweepQueries(clients, { [VOLUME]: effect }, settings),
+          ...storeMutations(clients, settings),
         },
       }),
     ]);

@@ -5,8 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 
 const root = join(import.meta.dirname, '../..');
-const OWN =
-  /\b(operation\.(undos|end)\b|account\.(end|open|close|decided|undoing|pause|resume|pastReturn)\()/;
+const OWN = /\b(operation\.(undos|end)\b|status\.(end|open|close|decided|undoing|pause|resume|pastReturn)\()/;
 
 test('no operation reaches behind the frame', () => {
   const files = globSync('workflows/**/*.ts', { cwd: root }).filter(

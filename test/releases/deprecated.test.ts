@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
-import { backupsActs } from '../../activities/etcd/retention-mutations.ts';
+import { backupsMutations } from '../../activities/etcd/retention-mutations.ts';
 import { offersFor } from '../../clients/cli/shell/completion.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { commandsOf } from '../../clients/cli/run.ts';
@@ -27,7 +27,7 @@ import { currentInput, inlineServices, inputNotes } from '../../domain/operation
 import { parse } from '../../domain/input/parse.ts';
 import { changeRequest, mustChange, type ServiceChange } from '../../domain/services/plan/change.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/services/spec/deprecated.ts';
-import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planUpdate } from '../../domain/zone/operations/update.ts';
@@ -233,7 +233,7 @@ suite('workflow inputs', () => {
     put('zones/zone03/backups/retention.json', JSON.stringify({ format: 1, rules: { ...none, last: 2 } }));
     const retain = (rules: typeof none): Promise<unknown> =>
       inActivity(() =>
-        backupsActs(clients)['backup.retainAtLeast']({ bucket: 'store', zone: 'zone03', rules }),
+        backupsMutations(clients)['backup.retainAtLeast']({ bucket: 'store', zone: 'zone03', rules }),
       );
     assert.deepEqual(await retain({ ...none, daily: 4 }), { removed: ['day-1'] });
     assert.deepEqual(await retain(none), { removed: ['day-2', 'day-3'] });
@@ -250,7 +250,7 @@ interface Circumstances {
 
 function plan(service: string, described: object, { hostVolumes, known }: Circumstances = {}): ServiceChange {
   const spec = parse(servicesSchema, { [service]: described }, 'services.yml')[service]!;
-  const ground = groundOf({ ...manifest, spec: { ...manifest.spec, hostVolumes } }, undefined);
+  const ground = zoneStateOf({ ...manifest, spec: { ...manifest.spec, hostVolumes } }, undefined);
   const wish = { service, spec, options: rollOptionsSchema.parse({}) };
   return mustChange({ ...changeRequest(ground, wish, undefined), known });
 }

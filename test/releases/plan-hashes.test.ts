@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { withOldChangeFields } from '../../clients/terminal/deprecated-fields.ts';
 import { type PlanMeans, planners } from '../../domain/planners.ts';
-import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { activeZone } from '../decisions/zones.ts';
@@ -21,7 +21,7 @@ const RELEASED = {
 };
 
 const services = servicesSchema.parse({ web: { containers: [{ name: 'app', image: 'app:1', port: 80 }] } });
-const ground = groundOf(activeZone().manifest!, {});
+const ground = zoneStateOf(activeZone().manifest!, {});
 const means = {
   sources: { ground: async () => ground, services: async () => services },
 } as unknown as PlanMeans;

@@ -9,21 +9,21 @@ import { dirname, join } from 'node:path';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { backupsActs } from '../../activities/etcd/retention-mutations.ts';
-import { environmentActs, type EnvironmentNote } from '../../activities/dns/environment-mutations.ts';
-import { manifestActs } from '../../activities/zone/manifest-mutations.ts';
-import { servicesRecordActs } from '../../activities/service/record-mutations.ts';
-import { storeActs } from '../../activities/store/store-mutations.ts';
+import { backupsMutations } from '../../activities/etcd/retention-mutations.ts';
+import { environmentMutations, type EnvironmentNote } from '../../activities/dns/environment-mutations.ts';
+import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
+import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
+import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { storeOf } from '../../activities/cloud/store/backups.ts';
 import { writeHolding } from '../../activities/cloud/store/locks.ts';
 import { mustReadManifest } from '../../activities/cloud/store/manifests.ts';
 import { planStore } from '../../activities/cloud/store/plans.ts';
-import { authorityEffect } from '../../activities/pki/authority-handler.ts';
-import { etcdBackupEffect } from '../../activities/etcd/backup-handlers.ts';
-import { hostEffect } from '../../activities/machine/host-handler.ts';
-import { machineCertificatesEffect } from '../../activities/pki/machine-certificates-handler.ts';
+import { authorityHandler } from '../../activities/pki/authority-handler.ts';
+import { etcdBackupHandler } from '../../activities/etcd/backup-handlers.ts';
+import { hostHandler } from '../../activities/machine/host-handler.ts';
+import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import type { Leased } from '../../activities/runtime/wrappers.ts';
-import type { EffectContext } from '../../activities/runtime/handler-types.ts';
+import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
 import { keysOf, profilesOf } from '../../activities/pki/machine-document.ts';
 import { signingRequest } from '../../agents/host/key-pairs.ts';
 import { note, OUTBOX, type Outbox } from '../../clients/notify/outbox.ts';
@@ -44,7 +44,7 @@ import { machineCertificates } from '../../domain/resources/machine-certificates
 import type { Owner } from '../../domain/resources/resource.ts';
 import { keptScheduleSchema, scheduleKey } from '../../domain/schedules.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
-import { groundOf } from '../../domain/services/plan/zone-state.ts';
+import { zoneStateOf } from '../../domain/services/plan/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { secretKey, withValue } from '../../domain/services/state/secret-versions.ts';
 import { planKey, splitPlan } from '../../domain/store/plan.ts';
@@ -128,13 +128,14 @@ async function newestHistories(): Promise<string> {
   return join(folder, releases.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true })).at(-1) ?? '');
 }
 
-const contextOf = (owner: Owner): EffectContext => ({ owner, tags: {}, signal }) as unknown as EffectContext;
+const contextOf = (owner: Owner): HandlerContext =>
+  ({ owner, tags: {}, signal }) as unknown as HandlerContext;
 
 async function createZone(
   { clients }: MemoryCloud,
   creation: RecordedRun,
 ): Promise<Pick<Recording, 'bucket' | 'manifest'>> {
-  const acts = manifestActs(clients, { dns: undefined as never });
+  const acts = manifestMutations(clients, { dns: undefined as never });
   const opening = creation.inputOf<Parameters<(typeof acts)['manifest.open']>[0]>('manifest.open');
   const [spec, facts] = [existingZoneSpecSchema.parse(opening.spec), zoneFactsSchema.parse(opening.facts)];
   const { text } = splitPlan(planZone(spec, facts, nodeUserData), opening);
@@ -146,14 +147,14 @@ async function createZone(
 }
 
 async function recordCertificates({ cloud, bucket, manifest }: Recording): Promise<void> {
-  const authorities = authorityEffect(cloud.clients, { bucket });
+  const authorities = authorityHandler(cloud.clients, { bucket });
   for (const { owner, plan } of manifest.made.filter(({ kind }) => kind === 'authority')) {
     const ref = await authorities.create(plan as PlanOf<'authority'>, contextOf(owner));
     await authorities.complete?.(ref, plan as PlanOf<'authority'>, contextOf(owner));
   }
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
   const keyPem = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
-  const certificates = machineCertificatesEffect(cloud.clients, { bucket, pollMs: 0 });
+  const certificates = machineCertificatesHandler(cloud.clients, { bucket, pollMs: 0 });
   for (const entry of manifest.made.filter(({ step }) => /^machines\/\w+-0\/certificates$/.test(step))) {
     const plan = machineCertificates.plan.parse(entry.plan);
     const profileName = String(refsOf(manifest.made).get(profileStep(plan.role))?.['profileName']);
@@ -177,10 +178,10 @@ async function recordFence({
 async function recordBackup({ cloud: { clients }, bucket, manifest, run }: Recording): Promise<void> {
   const backup = run('EtcdBackupRestore');
   const { plan, owner } = backup.inputOf<{ plan: PlanOf<'etcd-backup'>; owner: Owner }>('etcd-backup.create');
-  await etcdBackupEffect(clients, { bucket }).create(plan, contextOf(owner));
-  await backupsActs(clients)['backup.settle'](backup.inputOf('backup.settle'));
-  await backupsActs(clients)['backup.proven'](backup.inputOf('backup.proven'));
-  await storeActs(clients, { bucket })['record.write'](backup.inputOf('record.write'));
+  await etcdBackupHandler(clients, { bucket }).create(plan, contextOf(owner));
+  await backupsMutations(clients)['backup.settle'](backup.inputOf('backup.settle'));
+  await backupsMutations(clients)['backup.proven'](backup.inputOf('backup.proven'));
+  await storeMutations(clients, { bucket })['record.write'](backup.inputOf('record.write'));
   const pin = { actor: 'alice', reason: 'before the upgrade', at: manifest.updatedAt };
   await changeRetention(storeOf(clients.s3, bucket, signal), manifest.zone, (record) =>
     withPin(withRules(record, { daily: 14 }), plan.claim.backup, pin),
@@ -205,7 +206,7 @@ async function recordServices({ cloud, bucket, manifest, write }: Recording, fol
   const services = await readServices(join(folder, 'services.yml'));
   await sendServices(cloud.clients, bucket, services);
   // The recorded zone may be older than the CA for services.
-  const ground = { ...groundOf(manifest, undefined), hasServicesAuthority: true };
+  const ground = { ...zoneStateOf(manifest, undefined), hasServicesAuthority: true };
   const options = rollOptionsSchema.parse({});
   const { rolls } = planApply({ ground, services, running: {}, options, prune: false });
   const { zone, updatedAt: at } = manifest;
@@ -221,7 +222,7 @@ async function recordServices({ cloud, bucket, manifest, write }: Recording, fol
       at,
     },
   ]);
-  await servicesRecordActs(cloud.clients)['services.note']({
+  await servicesRecordMutations(cloud.clients)['services.note']({
     bucket,
     zone,
     at,
@@ -265,7 +266,7 @@ async function recordEnvironment({
   const { lease: _lease, ...promotion } = run('PromoteZone').inputOf<EnvironmentNote & Leased>(
     'environment.note',
   );
-  await environmentActs(cloud.clients)['environment.note'](promotion);
+  await environmentMutations(cloud.clients)['environment.note'](promotion);
   const [id, type] = [`backup-${zone}`, 'EtcdBackupRestore'];
   const schedule = keptScheduleSchema.parse({
     format: 1,
@@ -298,7 +299,7 @@ async function recordMachines({ cloud, bucket, manifest, write }: Recording): Pr
     expiresAt: updatedAt,
     prefix: `machines/role:${id}/`,
   };
-  await hostEffect(cloud.clients, { bucket }).create(invitation, contextOf(made[0]?.owner as Owner));
+  await hostHandler(cloud.clients, { bucket }).create(invitation, contextOf(made[0]?.owner as Owner));
 }
 
 async function recordImage({ cloud, run, write }: Recording, folder: string): Promise<void> {

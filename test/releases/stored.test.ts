@@ -15,10 +15,10 @@ import { storeOf } from '../../activities/cloud/store/backups.ts';
 import { readHolding } from '../../activities/cloud/store/locks.ts';
 import { readWatch } from '../../activities/cloud/store/schedules.ts';
 import { planStore, readPlan } from '../../activities/cloud/store/plans.ts';
-import { mustReadServices, readActiveGround } from '../../activities/cloud/store/services.ts';
-import { machineCertificatesEffect } from '../../activities/pki/machine-certificates-handler.ts';
-import type { EffectContext } from '../../activities/runtime/handler-types.ts';
-import { renderedLooks } from '../../activities/zone/initial-resource-queries.ts';
+import { mustReadServices, readActiveZoneState } from '../../activities/cloud/store/services.ts';
+import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
+import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
+import { renderedQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { listImages } from '../../clients/images/catalog.ts';
 import { readServices } from '../../clients/services/read-services.ts';
 import { canonicalListing, type ArchiveEntry } from '../../domain/image/archive.ts';
@@ -181,7 +181,7 @@ for (const release of releases) {
           const services = await mustReadServices(clients.s3, { bucket, services: digest }, signal);
           assert.deepEqual(lostIn(services, JSON.parse(text)), []);
         } else if (path.startsWith('store/resources/')) {
-          const page = await new MockActivityEnvironment().run(renderedLooks(clients)['resources.page'], {
+          const page = await new MockActivityEnvironment().run(renderedQueries(clients)['resources.page'], {
             bucket,
             digest,
             from: 0,
@@ -223,9 +223,9 @@ for (const release of releases) {
 
     test('the certificates of its machines match their plans, and can be removed', async () => {
       const { cloud, machines } = withMachines(samples);
-      const effect = machineCertificatesEffect(cloud.clients, { bucket, pollMs: 0 });
+      const effect = machineCertificatesHandler(cloud.clients, { bucket, pollMs: 0 });
       for (const { plan, owner, key } of machines) {
-        const context = { owner, signal } as EffectContext;
+        const context = { owner, signal } as HandlerContext;
         const [found] = await effect.describe(plan, context);
         assert.deepEqual(found?.mismatch, []);
         await effect.remove(found.ref, plan, context);
@@ -300,7 +300,7 @@ async function planServices(
   definitionOf?: (service: string) => Running['definition'],
 ): Promise<{ readonly plan: ApplyPlan; readonly text: string }> {
   const { clients } = cloudWith(readSamples(folderOf(release)));
-  const ground = await readActiveGround(clients.s3, { bucket, zone }, signal);
+  const ground = await readActiveZoneState(clients.s3, { bucket, zone }, signal);
   const file = await readServices(join(folderOf(release), 'services.yml'));
   const running = Object.entries(ground.recorded).map(([service, { generations, definition }]) => [
     service,
@@ -320,7 +320,7 @@ interface SampleMachine {
   /** Of its certificates in the store. */
   readonly key: string;
   readonly plan: z.output<typeof machineCertificates.plan>;
-  readonly owner: EffectContext['owner'];
+  readonly owner: HandlerContext['owner'];
 }
 
 /** The same store, and an EC2 that knows the machines whose certificates are among the samples. */

@@ -3,16 +3,16 @@ import assert from 'node:assert/strict';
 import { basename, dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { MockActivityEnvironment } from '@temporalio/testing';
-import { backupsActs } from '../../activities/etcd/retention-mutations.ts';
-import { environmentActs } from '../../activities/dns/environment-mutations.ts';
+import { backupsMutations } from '../../activities/etcd/retention-mutations.ts';
+import { environmentMutations } from '../../activities/dns/environment-mutations.ts';
 import { asRecorded } from '../../activities/operation/clean-up-mutations.ts';
-import { manifestActs } from '../../activities/zone/manifest-mutations.ts';
-import { servicesRecordActs } from '../../activities/service/record-mutations.ts';
+import { manifestMutations } from '../../activities/zone/manifest-mutations.ts';
+import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
 import { storeOf } from '../../activities/cloud/store/backups.ts';
 import { readSchedules } from '../../activities/cloud/store/schedules.ts';
 import { planStore, readPlan } from '../../activities/cloud/store/plans.ts';
-import { mustReadServices, readActiveGround } from '../../activities/cloud/store/services.ts';
-import { renderedLooks } from '../../activities/zone/initial-resource-queries.ts';
+import { mustReadServices, readActiveZoneState } from '../../activities/cloud/store/services.ts';
+import { renderedQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { readAuthority } from '../../activities/pki/authority-store.ts';
 import { findRecord, records } from '../../clients/operations/records.ts';
 import { storedChecksum } from '../../clients/recipes/upload.ts';
@@ -60,7 +60,7 @@ function withOldBackup(): MemoryCloud {
 }
 
 const retain = ({ clients }: MemoryCloud): Promise<unknown> =>
-  new MockActivityEnvironment().run(backupsActs(clients)['backup.retain'], { bucket, zone });
+  new MockActivityEnvironment().run(backupsMutations(clients)['backup.retain'], { bucket, zone });
 
 function warningsOf(t: TestContext): string[] {
   const lines: string[] = [];
@@ -96,7 +96,7 @@ test('retention removes nothing under rules that it cannot read or does not know
   amend(cloud, RETENTION, { rules: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 12 } });
   assert.deepEqual(await retain(cloud), { removed: [] });
   const atLeast = { bucket, zone, rules: { last: 1, hourly: 0, daily: 0, weekly: 0 } };
-  const retainAtLeast = backupsActs(cloud.clients)['backup.retainAtLeast'];
+  const retainAtLeast = backupsMutations(cloud.clients)['backup.retainAtLeast'];
   assert.deepEqual(await new MockActivityEnvironment().run(retainAtLeast, atLeast), { removed: [] });
   cloud.put(RETENTION, '');
   await assert.rejects(retain(cloud), /retention\.json/);
@@ -168,7 +168,7 @@ test('a newer format in the metadata of an object is refused by name, by each re
     [
       /^resources\//,
       (key) =>
-        new MockActivityEnvironment().run(renderedLooks(clients)['resources.page'], {
+        new MockActivityEnvironment().run(renderedQueries(clients)['resources.page'], {
           bucket,
           digest: digestIn(key),
           from: 0,
@@ -219,16 +219,16 @@ test('fields of a newer release survive when a document is changed', async () =>
   for (const key of keys) amend(cloud, key, { later: true });
   const before = new Map(cloud.objects);
   await new MockActivityEnvironment().run(async () => {
-    const acts = manifestActs(clients, { dns: undefined as never });
+    const acts = manifestMutations(clients, { dns: undefined as never });
     await acts['manifest.hold']({ bucket, key: MANIFEST, operation: 'next', at, state: 'active' });
     await changeRetention(storeOf(clients.s3, bucket, signal), zone, (record) =>
       withRules(record, { last: 9 }),
     );
-    await environmentActs(clients)['environment.note']({ bucket, operation: 'next', updatedAt: at });
+    await environmentMutations(clients)['environment.note']({ bucket, operation: 'next', updatedAt: at });
     const web =
-      (await readActiveGround(clients.s3, { bucket, zone }, signal)).recorded['web'] ?? assert.fail();
+      (await readActiveZoneState(clients.s3, { bucket, zone }, signal)).recorded['web'] ?? assert.fail();
     const services = { web: { ...web, spec: { ...web.spec, num_instances: 6 } } };
-    await servicesRecordActs(clients)['services.note']({
+    await servicesRecordMutations(clients)['services.note']({
       bucket,
       zone,
       at,

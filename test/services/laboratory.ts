@@ -3,19 +3,19 @@ import type { Client, WorkflowHandle } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { permitsOf } from '../../activities/cloud/fences.ts';
-import { acting, looking } from '../../activities/runtime/wrappers.ts';
+import { asMutations, asQueries } from '../../activities/runtime/wrappers.ts';
 import { activitiesOf } from '../../activities/runtime/handler-activities.ts';
-import { serviceActs } from '../../activities/service/service-mutations.ts';
-import { serviceLooks } from '../../activities/service/service-queries.ts';
-import { createServiceEffects } from '../../activities/zone.ts';
+import { serviceMutations } from '../../activities/service/service-mutations.ts';
+import { serviceQueries } from '../../activities/service/service-queries.ts';
+import { createServiceHandlers } from '../../activities/zone.ts';
 import type { ServicesAccess } from '../../activities/service/access.ts';
 import type { AdmissionRequest } from '../../domain/lock/leases.ts';
 import { KEEPER_MESSAGES, type Answer } from '../../domain/lock/messages.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { planApply } from '../../domain/services/plan/apply.ts';
-import { changeRequest, mustChange, type ServiceWish } from '../../domain/services/plan/change.ts';
-import type { ServicesGround } from '../../domain/services/plan/zone-state.ts';
+import { changeRequest, mustChange, type DesiredService } from '../../domain/services/plan/change.ts';
+import type { ZoneState } from '../../domain/services/plan/zone-state.ts';
 import type { WorkerNode } from '../../domain/services/plan/placement.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { RollOptions } from '../../domain/services/plan/roll.ts';
@@ -75,7 +75,7 @@ export class Laboratory<Z extends TestZone> {
   }
 
   /** What plans about services need to know. */
-  get ground(): ServicesGround {
+  get ground(): ZoneState {
     return {
       zone: ZONE,
       environment: 'example.com',
@@ -119,7 +119,7 @@ export class Laboratory<Z extends TestZone> {
   }
 
   /** Changes a service as somebody does who has seen the plan. */
-  change(wish: ServiceWish): Promise<WorkflowHandle> {
+  change(wish: DesiredService): Promise<WorkflowHandle> {
     const { service } = wish;
     const { hash } = mustChange(changeRequest(this.ground, wish, this.recorded[service]));
     return this.start('RollingServiceUpdate', `roll-${service}`, { ...wish, approvedPlan: hash });
@@ -171,7 +171,7 @@ export class Laboratory<Z extends TestZone> {
         services,
       }: {
         services: string[];
-      }): Promise<Pick<ServicesGround, 'recorded'>> => {
+      }): Promise<Pick<ZoneState, 'recorded'>> => {
         const wanted = Object.entries(recorded).filter(([name]) => services.includes(name));
         return { recorded: Object.fromEntries(wanted) };
       },
@@ -191,8 +191,8 @@ export class Laboratory<Z extends TestZone> {
 const zoneActivities = (access: ServicesAccess) => {
   const settings = { consistencyWindowMs: 0, pollMs: 200, permits: permitsOf(async () => FENCE) };
   return {
-    ...activitiesOf(createServiceEffects(access, settings), settings),
-    ...acting(serviceActs(access), settings.permits),
-    ...looking(serviceLooks(access)),
+    ...activitiesOf(createServiceHandlers(access, settings), settings),
+    ...asMutations(serviceMutations(access), settings.permits),
+    ...asQueries(serviceQueries(access)),
   };
 };

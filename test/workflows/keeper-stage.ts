@@ -4,9 +4,9 @@ import type { Client, WorkflowHandle, WorkflowHandleWithFirstExecutionRunId } fr
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { admissionActs } from '../../activities/lock/admission-mutations.ts';
-import { keeperActs } from '../../activities/lock/lock-mutations.ts';
-import { storeActs } from '../../activities/store/store-mutations.ts';
+import { admissionMutations } from '../../activities/lock/admission-mutations.ts';
+import { keeperMutations } from '../../activities/lock/lock-mutations.ts';
+import { storeMutations } from '../../activities/store/store-mutations.ts';
 import { fenceReader, permit } from '../../activities/cloud/fences.ts';
 import { readHolding } from '../../activities/cloud/store/locks.ts';
 import { asActivity } from '../../activities/runtime/failures.ts';
@@ -85,14 +85,14 @@ export class KeeperStage {
         ...common,
         taskQueue: QUEUES.keeper,
         activities: {
-          ...keeperActs({ s3 }, env.client, settings),
-          ...admissionActs({ s3 }, env.client, settings),
+          ...keeperMutations({ s3 }, env.client, settings),
+          ...admissionMutations({ s3 }, env.client, settings),
         },
       }),
       Worker.create({
         ...common,
         taskQueue: QUEUES.aws,
-        activities: { 'record.write': storeActs({ s3 }, settings)['record.write'] },
+        activities: { 'record.write': storeMutations({ s3 }, settings)['record.write'] },
       }),
     ]);
     this.#running = Promise.all(this.#workers.map((worker) => worker.run()));

@@ -1,8 +1,8 @@
 /** The activities that make and keep plans, with a zone store in memory. */
-import { planActs } from '../../activities/operation/plan-mutations.ts';
+import { planMutations } from '../../activities/operation/plan-mutations.ts';
 import type { PageWrite } from '../../activities/store/store-mutations.ts';
 import type { PlanStore } from '../../activities/cloud/store/plans.ts';
-import { planLooks } from '../../activities/operation/plan-queries.ts';
+import { planQueries } from '../../activities/operation/plan-queries.ts';
 import { pageKey } from '../../domain/store/operation-text.ts';
 import type { PlanMeans } from '../../domain/planners.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
@@ -29,5 +29,5 @@ export function keptPlans(
     write: async (key, text) => !kept.has(key) && kept.set(key, text).size > 0,
   };
   const write = async ({ text, ...name }: PageWrite) => void kept.set(pageKey(name), text);
-  return { ...planActs(store, { userData, sources }), ...planLooks(store), 'page.write': write };
+  return { ...planMutations(store, { userData, sources }), ...planQueries(store), 'page.write': write };
 }

@@ -3,7 +3,7 @@ import { MockActivityEnvironment } from '@temporalio/testing';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { planActs } from '../../activities/operation/plan-mutations.ts';
+import { planMutations } from '../../activities/operation/plan-mutations.ts';
 import type { MachineConfigInput } from '../../domain/machine-config.ts';
 import { planZone } from '../../domain/zone/operations/create.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
@@ -113,7 +113,10 @@ test('a plan for a hundred workers never asks the store more than its client has
     return true;
   };
   const store = { bucket: 'store', read: async () => undefined, write };
-  const { 'plan.make': make } = planActs(store, { userData: { node: nodeUserData }, sources: {} } as never);
+  const { 'plan.make': make } = planMutations(store, {
+    userData: { node: nodeUserData },
+    sources: {},
+  } as never);
   const large = {
     ...input,
     spec: { ...spec, workers: spec.workers.slice(0, 1).map((pool) => ({ ...pool, count: 100 })) },

@@ -1,5 +1,5 @@
 import { ApplicationFailure, Context } from '@temporalio/activity';
-import type { EffectInput } from '../../activities/runtime/handler-types.ts';
+import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { PageWrite } from '../../activities/store/store-mutations.ts';
 import { pageKey, type PageName } from '../../domain/store/operation-text.ts';
 import type { Kind } from '../../domain/resources/index.ts';
@@ -164,12 +164,12 @@ export class ToyCloud {
     if (activity === 'page.read') return this.#pages.get(keyOf(input));
     if (activity === 'record.write') return void this.records.push(input as (typeof this.records)[number]);
     const [kind, verb] = activity.split('.') as [Kind, string];
-    if (verb === 'create') return { id: this.#create(kind, input as EffectInput) };
-    if (verb === 'delete') for (const id of this.#idsOf(input as EffectInput)) this.things.delete(id);
+    if (verb === 'create') return { id: this.#create(kind, input as HandlerInput) };
+    if (verb === 'delete') for (const id of this.#idsOf(input as HandlerInput)) this.things.delete(id);
     return undefined;
   }
 
-  #create(kind: Kind, { owner: { step, incarnation } }: EffectInput): string {
+  #create(kind: Kind, { owner: { step, incarnation } }: HandlerInput): string {
     const [known] = this.#idsOf({ owner: { step, incarnation } });
     if (known !== undefined) return known;
     const id = `${step}-${++this.#made}`;
@@ -177,7 +177,7 @@ export class ToyCloud {
     return id;
   }
 
-  #idsOf({ owner }: { readonly owner: Pick<EffectInput['owner'], 'step' | 'incarnation'> }): string[] {
+  #idsOf({ owner }: { readonly owner: Pick<HandlerInput['owner'], 'step' | 'incarnation'> }): string[] {
     const mine = ({ step, incarnation }: Thing) => step === owner.step && incarnation === owner.incarnation;
     return [...this.things].filter(([, thing]) => mine(thing)).map(([id]) => id);
   }
@@ -196,7 +196,7 @@ export class ToyCloud {
 const keyOf = (input: unknown): string => pageKey(input as PageName);
 
 function nameOf(activity: string, input: unknown): string {
-  const owner = (input as Partial<EffectInput> | undefined)?.owner;
+  const owner = (input as Partial<HandlerInput> | undefined)?.owner;
   if (!owner) return activity;
   return `${activity} ${owner.step}${owner.incarnation > 1 ? `#${owner.incarnation}` : ''}`;
 }

@@ -58,7 +58,7 @@ export async function leadAway(
   const ms = 1_000 * Math.max(...names.records.map(({ ttlSeconds }) => ttlSeconds));
   const what = `resolvers to forget the address of ${machine}`;
   const until = new Date(Date.now() + ms).toISOString();
-  await operation.account.during({ what, until, then: 'it goes' }, () => sleep(ms, { summary: what }));
+  await operation.status.during({ what, until, then: 'it goes' }, () => sleep(ms, { summary: what }));
 }
 
 /** @returns the names, where they have changed */

@@ -9,7 +9,7 @@ import { declined } from '../runtime/questions.ts';
 export function askWhetherItGoes(operation: Operation, machine: string, because: string): Promise<string> {
   needsTurn(operation);
   return operation.ask({
-    id: operation.account.nextQuestionId(),
+    id: operation.status.nextQuestionId(),
     text: `${shortened(because, 400)}. Wait as long again, terminate ${machine} all the same, or abort?`,
     choices: ['wait', 'terminate', 'abort'],
     default: 'abort',

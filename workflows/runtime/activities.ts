@@ -1,12 +1,12 @@
 import { scheduleActivity, type ActivityOptions } from '@temporalio/workflow';
 import type { Leased } from '../../activities/runtime/wrappers.ts';
-import type { Acts, Looks } from '../../activities/index.ts';
+import type { MutationActivities, QueryActivities } from '../../activities/index.ts';
 import type { Lease } from '../../domain/lock/fence.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { onQueue } from './queues.ts';
 
-export type LookName = keyof Looks & string;
-export type ActName = keyof Acts & string;
+export type LookName = keyof QueryActivities & string;
+export type ActName = keyof MutationActivities & string;
 
 /** Acts that are waited for: each attempt does what is missing, and looks. */
 const ACTING_WAITS = [
@@ -24,11 +24,12 @@ const ACTING_WAITS = [
 export type WaitName = LookName | (typeof ACTING_WAITS)[number];
 
 type Activity<I, R> = (input: I) => Promise<R>;
-export type LookInput<N extends LookName> = Looks[N] extends Activity<infer I, unknown> ? I : never;
-export type LookResult<N extends LookName> = Looks[N] extends Activity<never, infer R> ? R : never;
+export type LookInput<N extends LookName> = QueryActivities[N] extends Activity<infer I, unknown> ? I : never;
+export type LookResult<N extends LookName> = QueryActivities[N] extends Activity<never, infer R> ? R : never;
 /** What an act is told; the lease is added by the operation. */
-export type ActInput<N extends ActName> = Acts[N] extends Activity<infer I, unknown> ? I : never;
-export type ActResult<N extends ActName> = Acts[N] extends Activity<never, infer R> ? R : never;
+export type ActInput<N extends ActName> =
+  MutationActivities[N] extends Activity<infer I, unknown> ? I : never;
+export type ActResult<N extends ActName> = MutationActivities[N] extends Activity<never, infer R> ? R : never;
 export type WaitInput<N extends WaitName> = N extends LookName
   ? LookInput<N>
   : N extends ActName

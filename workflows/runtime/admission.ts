@@ -59,7 +59,7 @@ export function makeAdmission(operation: Operation): Admission {
       if (!isCancellation(error)) end ??= { kind: 'failed', error };
     });
   const standInLine = async (zone: string, first: InTheWay): Promise<void> =>
-    operation.account.during({ what: heldBy(zone, first) }, async (change) => {
+    operation.status.during({ what: heldBy(zone, first) }, async (change) => {
       while (!answered()) {
         const seen = by;
         await condition(() => answered() || by !== seen);

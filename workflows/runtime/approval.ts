@@ -1,41 +1,41 @@
 import { patched, workflowInfo } from '@temporalio/workflow';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
-import type { Course } from './run-control.ts';
+import type { RunControl } from './run-control.ts';
 import { approvedFirst, endWith, lookFirst } from './early-approval.ts';
 import { declined } from './questions.ts';
 
 /** Operations whose plan somebody has approved. */
-const approved = new WeakSet<Course>();
+const approved = new WeakSet<RunControl>();
 
 /** Operations that began before held their zone while people thought. */
 const ASKS_FIRST = 'asks-before-admission';
 
 /** What another workflow begins was approved with that: a watch, by the person who lets it replace machines. */
-const isApprovedWithParent = ({ input }: Course): boolean =>
+const isApprovedWithParent = ({ input }: RunControl): boolean =>
   workflowInfo().parent !== undefined && input.doubt === undefined;
 
 /** Has a plan approved while others may work on the zone; whoever brings an approval, or holds no zone, is asked later or never. */
-export async function askFirst(operation: Course, body: () => Promise<unknown>): Promise<void> {
+export async function askFirst(operation: RunControl, body: () => Promise<unknown>): Promise<void> {
   const { row, input } = operation;
   const asks = row.approval && row.conflicts !== 'nothing' && input.approvedPlan === undefined;
   if (asks && !isApprovedWithParent(operation) && patched(ASKS_FIRST)) await lookFirst(operation, body);
 }
 
 /** Says that an earlier run of the operation has changed something already: it was approved, where that is needed. */
-export const approvedBefore = (operation: Course): void => void approved.add(operation);
+export const approvedBefore = (operation: RunControl): void => void approved.add(operation);
 
 /**
  * Called before anything is changed, so that no operation can forget to ask.
  *
  * @throws {ApplicationFailure} of type `Declined` where the operation's row wants an approval and there is none yet
  */
-export function mustBeApproved(operation: Course): void {
+export function mustBeApproved(operation: RunControl): void {
   if (!operation.row.approval || approved.has(operation)) return;
   throw declined('Cannot change anything: nobody has approved a plan yet');
 }
 
 /** Resolves when it is approved and not paused; throws as `mustBeApproved` and `gate` do. */
-export async function mayAct(operation: Course): Promise<void> {
+export async function mayAct(operation: RunControl): Promise<void> {
   mustBeApproved(operation);
   await operation.gate();
 }
@@ -46,7 +46,7 @@ export async function mayAct(operation: Course): Promise<void> {
  *
  * @throws {ApplicationFailure} of type `Declined`, also when another plan was approved than the one that would run
  */
-export async function approve(operation: Course, planHash: string, what: string): Promise<void> {
+export async function approve(operation: RunControl, planHash: string, what: string): Promise<void> {
   if (approved.has(operation)) return;
   await mustAgree(operation, planHash, what);
   endWith(operation, planHash);
@@ -57,7 +57,7 @@ export async function approve(operation: Course, planHash: string, what: string)
 export const questionKey = (plan: string): string =>
   sha256Hex(canonicalJson({ plan, run: workflowInfo().firstExecutionRunId })).slice(0, 12);
 
-async function mustAgree(operation: Course, planHash: string, what: string): Promise<void> {
+async function mustAgree(operation: RunControl, planHash: string, what: string): Promise<void> {
   if (operation.input.approvedPlan === undefined && isApprovedWithParent(operation)) return;
   const { approvedPlan = approvedFirst(operation), doubt } = operation.input;
   if (approvedPlan === planHash) return;

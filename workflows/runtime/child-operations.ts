@@ -27,20 +27,20 @@ export async function doPart(operation: Operation, part: Part): Promise<void> {
 
 /** Takes back what parts did, the last first. Where one cannot be taken back, those before it stay: it may need them. */
 export async function takeBackParts(operation: Operation): Promise<Stuck[]> {
-  const { account, undos } = operation;
+  const { status, undos } = operation;
   const parts = undos.parts.toReversed();
   for (const [at, { step, by }] of parts.entries()) {
-    account.step(step, { state: 'undoing' });
+    status.step(step, { state: 'undoing' });
     try {
       if (by.type === 'DestroyZone') await mustHoldNothing(by.input.zone);
       await start(operation, by);
-      account.step(step, { state: 'undone' });
+      status.step(step, { state: 'undone' });
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
       // Somebody else has led the names elsewhere. A zone that they may still lead to is not destroyed.
       if (by.type === 'PromoteZone' && failureType(error) === 'Conflict') continue;
       const because = reasonOf(error);
-      for (const left of parts.slice(at)) account.step(left.step, { state: 'left', error: because });
+      for (const left of parts.slice(at)) status.step(left.step, { state: 'left', error: because });
       return parts.slice(at).map((left) => ({ step: left.step, because }));
     }
   }
@@ -59,12 +59,12 @@ async function mustHoldNothing(zone: string): Promise<void> {
   );
 }
 
-async function start({ account, input }: Operation, { type, id, what, input: own }: Part): Promise<void> {
+async function start({ status, input }: Operation, { type, id, what, input: own }: Part): Promise<void> {
   const { actor, actorName, reason, environment, questionDeadlineMs, onFailure } = input;
   const { workflowId } = workflowInfo();
   const asked = { actor, actorName, environment, questionDeadlineMs, onFailure };
   try {
-    await account.during({ what: `${id} to ${what}` }, () =>
+    await status.during({ what: `${id} to ${what}` }, () =>
       executeChild(type, {
         workflowId: id,
         args: [{ ...asked, reason: `for ${workflowId}${reason === '' ? '' : `: ${reason}`}`, ...own }],

@@ -29,7 +29,7 @@ export function isLong(most = LONG): boolean {
 
 /** All that one run has of an operation but its events. */
 interface Legacy {
-  readonly account: Past;
+  readonly status: Past;
   readonly undos: LeftUndos;
   readonly fence?: Fence | undefined;
   readonly left: unknown;
@@ -46,27 +46,27 @@ const nameOf = ({ id }: Operation, runs: number) => ({ operation: id, of: runTex
  */
 export async function goOn(operation: Operation, left: unknown, most = LONG): Promise<void> {
   if (!isLong(most)) return;
-  const { account, undos, fence, input } = operation;
+  const { status, undos, fence, input } = operation;
   const runs = (input.earlier?.runs ?? 0) + 1;
-  const legacy: Legacy = { account: account.past, undos: undos.left, fence, left };
+  const legacy: Legacy = { status: status.past, undos: undos.left, fence, left };
   const text = JSON.stringify(legacy);
   const pages = await writeText(nameOf(operation, runs), text, (page, summary) =>
     operation.act('page.write', page, summary),
   );
   // What was said meanwhile holds: neither a pause nor an abort is for the next run to know.
   do await operation.gate();
-  while (account.paused);
+  while (status.paused);
   if (CancellationScope.current().consideredCancelled) throw new CancelledFailure('Aborted');
-  const { startedAt } = account.progress();
+  const { startedAt } = status.progress();
   await continueAsNew({ ...input, earlier: { runs, pages, sha256: sha256Hex(text), startedAt } });
 }
 
 /** Begins where the run before has left off, whatever is said meanwhile: without that nothing could be undone. */
 export async function recall(operation: Operation, admission: Admission, earlier: Earlier): Promise<void> {
-  const { account, undos, fence, left } = await CancellationScope.nonCancellable(() =>
+  const { status, undos, fence, left } = await CancellationScope.nonCancellable(() =>
     readLegacy(operation, earlier),
   );
-  operation.account.recall(account);
+  operation.status.recall(status);
   operation.undos.recall(undos);
   operation.left = left;
   admission.recall(fence);
@@ -100,8 +100,8 @@ const NAMED = 300;
  *
  * @param what as a person reads it: "120 workers have joined"
  */
-export function sumUp({ account, undos }: Operation, what: string): void {
-  if (!undos.areSettled || (!undos.areSummedUp && account.past.steps.length <= NAMED)) return;
+export function sumUp({ status, undos }: Operation, what: string): void {
+  if (!undos.areSettled || (!undos.areSummedUp && status.past.steps.length <= NAMED)) return;
   undos.sumUp(what);
-  account.sumUp(what);
+  status.sumUp(what);
 }

@@ -3,7 +3,7 @@ import { controlArgs, decideArgs, pausedBy } from '../../domain/explain.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { personName, reasonSuffix } from '../../domain/text/people.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
-import type { Account } from './status.ts';
+import type { OperationStatus } from './status.ts';
 import {
   abortUpdate,
   decideUpdate,
@@ -23,7 +23,7 @@ function mustBeWithinLimits(args: ControlArgs): void {
 }
 
 /** Who has answered a question already, for one who comes late. */
-function answered({ decisions }: Account, question: string): string {
+function answered({ decisions }: OperationStatus, question: string): string {
   const decision = decisions.findLast((one) => one.question === question);
   return decision === undefined ? '' : `${personName(decision)} has decided "${decision.choice}" already, `;
 }
@@ -32,30 +32,30 @@ function answered({ decisions }: Account, question: string): string {
 export const ABORTED = 'aborted: undoing what was done';
 
 /** For who has started it, and may be another: ` (bob: superseded by …)`; nothing where no reason was given. */
-export function whyAborted({ decisions }: Account): string {
+export function whyAborted({ decisions }: OperationStatus): string {
   const decision = decisions.findLast(({ question }) => question === 'abort');
   return decision?.reason ? ` (${personName(decision)}${reasonSuffix(decision.reason)})` : '';
 }
 
 /** Answers `explain` and `progress`, and takes pause, resume, abort and decide. What makes no sense now is refused. */
-export function installControls(account: Account, abort: () => void): void {
+export function installControls(status: OperationStatus, abort: () => void): void {
   let aborting = false;
-  const ended = () => hasEnded(account.phase);
+  const ended = () => hasEnded(status.phase);
   const mustBeOpen = () => {
-    if (ended()) throw refuse(`Cannot change an operation that has ended (${account.phase})`);
+    if (ended()) throw refuse(`Cannot change an operation that has ended (${status.phase})`);
   };
   const mustBeControl = (args: ControlArgs) => {
     if (!controlArgs.safeParse(args).success) throw refuse('Cannot take this: expected {actor, reason}');
     mustBeWithinLimits(args);
     mustBeOpen();
-    if (account.phase === 'undoing') throw refuse('Cannot change an operation while it undoes what it did');
+    if (status.phase === 'undoing') throw refuse('Cannot change an operation while it undoes what it did');
   };
-  setHandler(explainQuery, () => account.explain());
-  setHandler(progressQuery, () => account.progress());
+  setHandler(explainQuery, () => status.explain());
+  setHandler(progressQuery, () => status.progress());
   setHandler(
     pauseUpdate,
     ({ actor, actorName, reason = '' }) => {
-      account.pause({
+      status.pause({
         by: actor,
         ...(actorName === undefined ? {} : { byName: actorName }),
         reason,
@@ -66,20 +66,20 @@ export function installControls(account: Account, abort: () => void): void {
     {
       validator: (args) => {
         mustBeControl(args);
-        if (account.paused) throw refuse(`Cannot pause: paused already by ${pausedBy(account.paused)}`);
+        if (status.paused) throw refuse(`Cannot pause: paused already by ${pausedBy(status.paused)}`);
       },
     },
   );
   setHandler(
     resumeUpdate,
     () => {
-      account.resume();
+      status.resume();
       return 'resumed';
     },
     {
       validator: (args) => {
         mustBeControl(args);
-        if (!account.paused) throw refuse('Cannot resume: it is not paused');
+        if (!status.paused) throw refuse('Cannot resume: it is not paused');
       },
     },
   );
@@ -87,8 +87,8 @@ export function installControls(account: Account, abort: () => void): void {
     abortUpdate,
     ({ actor, actorName, reason = '' }) => {
       aborting = true;
-      account.decided({ question: 'abort', choice: 'abort', actor, actorName, reason });
-      account.undoing(ABORTED);
+      status.decided({ question: 'abort', choice: 'abort', actor, actorName, reason });
+      status.undoing(ABORTED);
       abort();
       return 'aborting: what was done is being undone';
     },
@@ -96,14 +96,14 @@ export function installControls(account: Account, abort: () => void): void {
       validator: (args) => {
         if (aborting && !ended()) throw refuse('Cannot abort: it is being aborted already');
         mustBeControl(args);
-        if (account.noReturn !== undefined) throw refuse(`Cannot abort: ${account.noReturn}`);
+        if (status.noReturn !== undefined) throw refuse(`Cannot abort: ${status.noReturn}`);
       },
     },
   );
   setHandler(
     decideUpdate,
     ({ question, choice, reason = '', actor, actorName }) => {
-      account.decided({ question, choice, reason, actor, actorName });
+      status.decided({ question, choice, reason, actor, actorName });
       return `decided: ${choice}`;
     },
     {
@@ -112,10 +112,10 @@ export function installControls(account: Account, abort: () => void): void {
           throw refuse('Cannot decide: expected {question, choice, reason, actor}');
         mustBeWithinLimits(args);
         mustBeOpen();
-        const { question } = account;
+        const { question } = status;
         if (question === undefined || question.id !== args.question) {
           throw refuse(
-            `Cannot decide "${args.question}": ${question ? `the open question is "${question.id}"` : `${answered(account, args.question)}no question is open`}`,
+            `Cannot decide "${args.question}": ${question ? `the open question is "${question.id}"` : `${answered(status, args.question)}no question is open`}`,
           );
         }
         if (!question.choices.includes(args.choice)) {

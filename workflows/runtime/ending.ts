@@ -15,12 +15,12 @@ import { sweep, unwindOrAsk, type UndoEntry } from './undo.ts';
 
 /** Removes what is temporary and writes the record. What cannot be removed fails the operation; the rest stays. */
 export async function succeed<R>(operation: Operation, result: R): Promise<R> {
-  const { account, undos } = operation;
+  const { status, undos } = operation;
   const temporary = undos.entries.filter((entry) => entry.temporary);
   let stuck: readonly Stuck[] = [];
   let left: string[] = [];
   if (temporary.length > 0) {
-    account.undoing('removing what is temporary');
+    status.undoing('removing what is temporary');
     stuck = await unwindOrAsk(temporary, operation);
     const kinds = kindsOf(operation);
     left = await sweep(
@@ -30,7 +30,7 @@ export async function succeed<R>(operation: Operation, result: R): Promise<R> {
     );
   }
   const clean = stuck.length + left.length === 0;
-  account.end(clean ? 'done' : 'failed');
+  status.end(clean ? 'done' : 'failed');
   await writeRecord(operation, {
     outcome: 'done',
     result,
@@ -53,19 +53,19 @@ const kindsOf = ({ undos }: Operation): Kind[] =>
   );
 
 /** Ids of what shall stay: everything made that is not to be undone, and what is others'. */
-function keptIds({ account, undos }: Operation, undone: readonly UndoEntry[]): ReadonlySet<string> {
+function keptIds({ status, undos }: Operation, undone: readonly UndoEntry[]): ReadonlySet<string> {
   const gone = new Set(undone.map(({ input }) => input.owner.step));
-  const made = account.progress().steps.flatMap(({ step, made: id }) => (gone.has(step) ? [] : (id ?? [])));
+  const made = status.progress().steps.flatMap(({ step, made: id }) => (gone.has(step) ? [] : (id ?? [])));
   return new Set([...undos.others, ...made]);
 }
 
 /** Ends a failed or aborted operation; returns what its caller shall see. */
 export async function fail(operation: Operation, error: TemporalFailure): Promise<TemporalFailure> {
-  const { account, undos } = operation;
+  const { status, undos } = operation;
   const kept = error instanceof ApplicationFailure && error.type === KEEP;
   const outcome = kept ? 'kept' : isCancellation(error) ? 'aborted' : 'rolled back';
   operation.end(error);
-  account.undoing(outcome === 'aborted' ? ABORTED : 'undoing what was done');
+  status.undoing(outcome === 'aborted' ? ABORTED : 'undoing what was done');
   await undos.plansEnded();
   const entries = kept ? undos.entries.filter((entry) => entry.temporary) : undos.entries;
   const stuck = [...(await unwindOrAsk(entries, operation)), ...(kept ? [] : await takeBackParts(operation))];
@@ -80,7 +80,7 @@ export async function fail(operation: Operation, error: TemporalFailure): Promis
           { kept: keptIds(operation, entries), undos: entries, kinds, of },
           operation,
         );
-  account.end(outcome === 'aborted' ? outcome : 'failed');
+  status.end(outcome === 'aborted' ? outcome : 'failed');
   for (const follow of operation.follows)
     await followed(() => follow({ kept, undone, stuck: namesOf(stuck) }));
   const end = { outcome, error: reasonOf(error), stays: undos.stays, left: [...namesOf(stuck), ...left] };
@@ -90,7 +90,7 @@ export async function fail(operation: Operation, error: TemporalFailure): Promis
     return ApplicationFailure.create({
       type: 'Aborted',
       nonRetryable: true,
-      message: `Aborted; ${whatBecame(operation, kept)}${whyAborted(operation.account)}`,
+      message: `Aborted; ${whatBecame(operation, kept)}${whyAborted(operation.status)}`,
       cause: error,
     });
   }
@@ -109,23 +109,21 @@ async function followed(follow: () => Promise<void>): Promise<void> {
     await follow();
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
-    log.error('Cannot keep account of a failed operation', { error });
+    log.error('Cannot keep status of a failed operation', { error });
   }
 }
 
 /** What became of what was made, as a person reads it. */
-function whatBecame({ account, undos }: Operation, kept: boolean): string {
+function whatBecame({ status, undos }: Operation, kept: boolean): string {
   const { stays, entries } = undos;
-  if (account.noReturn !== undefined)
-    return `it cannot be undone: ${account.noReturn}; run it again to finish it`;
+  if (status.noReturn !== undefined)
+    return `it cannot be undone: ${status.noReturn}; run it again to finish it`;
   if (kept) return 'what was made is kept';
   if (stays.length > 0) {
     const since = entries.length > 0 ? '; what was begun after that was undone' : '';
     return `${stays.join(', ')}, and that stays${since}`;
   }
-  return entries.length + account.progress().steps.length === 0
-    ? 'nothing was made'
-    : 'everything was undone';
+  return entries.length + status.progress().steps.length === 0 ? 'nothing was made' : 'everything was undone';
 }
 
 const namesOf = (stuck: readonly Stuck[]): string[] => stuck.map(({ step }) => step);
@@ -152,9 +150,9 @@ export function failLeftover(
 
 /** The record outlives the history: written once, to the zone store, also where nobody approved anything. */
 async function writeRecord(operation: Operation, end: Readonly<Record<string, unknown>>): Promise<void> {
-  const { account, input } = operation;
+  const { status, input } = operation;
   const { workflowType, workflowId } = workflowInfo();
-  const { steps, startedAt } = account.progress();
+  const { steps, startedAt } = status.progress();
   // Steps grow with the zone; no payload does.
   const text = JSON.stringify(steps);
   const isLong = pagesOf(text).length > 1;
@@ -165,7 +163,7 @@ async function writeRecord(operation: Operation, end: Readonly<Record<string, un
     input: { ...input, earlier: undefined },
     startedAt,
     endedAt: new Date().toISOString(),
-    decisions: account.decisions,
+    decisions: status.decisions,
     ...(isLong ? {} : { steps }),
     ...end,
   };

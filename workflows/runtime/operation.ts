@@ -6,7 +6,7 @@ import type { Wait } from '../../domain/explain.ts';
 import type { OperationRow } from '../../domain/operations/row.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import type { Account } from './status.ts';
+import type { OperationStatus } from './status.ts';
 import {
   actsMeanwhile,
   scheduleAct,
@@ -23,7 +23,7 @@ import {
   type WaitResult,
 } from './activities.ts';
 import { mayAct, mustBeApproved } from './approval.ts';
-import { Course } from './run-control.ts';
+import { RunControl } from './run-control.ts';
 import { gaveUpAfter } from './failure-types.ts';
 import type { Stuck } from './questions.ts';
 import { LOOK, UNDO, wait, WRITE } from './retries.ts';
@@ -65,7 +65,7 @@ export interface FailedEnd {
 export type Follow = (end: FailedEnd) => Promise<void>;
 
 /** What one operation works with; made by `runOperation`. Its steps are made by `applyPlan`. */
-export class Operation extends Course {
+export class Operation extends RunControl {
   /** Identity written to tags: workflow id and the first run's id, so that a later operation under the same id differs. */
   readonly id: string;
   readonly #fenceOf: () => Fence | undefined;
@@ -75,8 +75,13 @@ export class Operation extends Course {
   left: unknown;
 
   /** @param fenceOf the lease on the zone, once there is one */
-  constructor(row: OperationRow, input: Course['input'], account: Account, fenceOf: () => Fence | undefined) {
-    super(row, input, account);
+  constructor(
+    row: OperationRow,
+    input: RunControl['input'],
+    status: OperationStatus,
+    fenceOf: () => Fence | undefined,
+  ) {
+    super(row, input, status);
     const { workflowId, firstExecutionRunId } = workflowInfo();
     this.id = operationIdOf(workflowId, firstExecutionRunId);
     this.#fenceOf = fenceOf;
@@ -182,7 +187,7 @@ export class Operation extends Course {
       ...(toAdd === undefined ? {} : { toAdd }),
     };
     try {
-      return await this.account.during(note, () =>
+      return await this.status.during(note, () =>
         scheduleWait(name, input, this, { ...wait(giveUpMs, attemptMs), summary }, zone),
       );
     } catch (error) {
@@ -196,13 +201,13 @@ export class Operation extends Course {
 
   /** Shows a part of the work as one of its steps. */
   async asStep<T>(step: string, body: () => Promise<T>, summary = step): Promise<T> {
-    this.account.step(step, { state: 'running', summary });
+    this.status.step(step, { state: 'running', summary });
     try {
       const result = await body();
-      this.account.step(step, { state: 'done' });
+      this.status.step(step, { state: 'done' });
       return result;
     } catch (error) {
-      this.account.step(step, { state: 'failed', error: reasonOf(error) });
+      this.status.step(step, { state: 'failed', error: reasonOf(error) });
       throw error;
     }
   }
@@ -233,9 +238,9 @@ export class Operation extends Course {
   async pastReturn<T>(what: string, body: () => Promise<T>): Promise<T> {
     await this.gate();
     this.undos.keep(what);
-    this.account.pastReturn(what);
+    this.status.pastReturn(what);
     const result = await CancellationScope.nonCancellable(body);
-    this.account.pastReturn(undefined);
+    this.status.pastReturn(undefined);
     // A cancel from the Temporal UI, which nobody could refuse, counts from here on.
     if (CancellationScope.current().consideredCancelled) this.end(new CancelledFailure('Aborted'));
     return result;

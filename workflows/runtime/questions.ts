@@ -5,12 +5,12 @@ import type { Question } from '../../domain/explain.ts';
 import { isSchedule, type OperationInput, type OperationRow } from '../../domain/operations/row.ts';
 import { reasonOf, shortened } from '../../domain/failures/failure.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
-import type { Account } from './status.ts';
+import type { OperationStatus } from './status.ts';
 import { failureType, keeping } from './failure-types.ts';
 
 /** Of an operation, what its questions are about. */
 export interface Asking {
-  readonly account: Account;
+  readonly status: OperationStatus;
   readonly input: OperationInput;
   readonly row: OperationRow;
   /** What becomes of a failed step. */
@@ -31,29 +31,29 @@ export async function ask(
   question: Asked,
   deadlineMs = operation.input.questionDeadlineMs,
 ): Promise<string> {
-  const { account, input } = operation;
+  const { status, input } = operation;
   if (isSchedule(input.actor)) return question.default;
   // One question at a time: a person decides about one thing. Of several that wait, one gets its turn.
-  while (account.question) await condition(() => account.question === undefined);
+  while (status.question) await condition(() => status.question === undefined);
   if (operation.ending) throw operation.ending;
-  return pose(account, question, Math.min(deadlineMs, LONGEST_MS));
+  return pose(status, question, Math.min(deadlineMs, LONGEST_MS));
 }
 
 /** Asks, whatever state the operation is in; the default is taken at the deadline. */
-async function pose(account: Account, question: Asked, deadlineMs: number): Promise<string> {
+async function pose(status: OperationStatus, question: Asked, deadlineMs: number): Promise<string> {
   const at = new Date();
   const deadline = new Date(at.getTime() + deadlineMs).toISOString();
   const mine: Question = { ...question, askedAt: at.toISOString(), deadline };
-  const before = account.decisions.length;
-  const decision = () => account.decisions.slice(before).find((one) => one.question === mine.id);
-  account.open(mine);
+  const before = status.decisions.length;
+  const decision = () => status.decisions.slice(before).find((one) => one.question === mine.id);
+  status.open(mine);
   try {
     await condition(() => decision() !== undefined, deadlineMs, {
       summary: markdownSummary(`deadline of question: ${question.text}`),
     });
     return decision()?.choice ?? question.default;
   } finally {
-    account.close(mine);
+    status.close(mine);
   }
 }
 
@@ -71,14 +71,14 @@ export async function askAboutUndo(
   operation: Asking,
   stuck: readonly Stuck[],
 ): Promise<'retry' | 'wait' | 'leave'> {
-  const { account, input } = operation;
+  const { status, input } = operation;
   if (isSchedule(input.actor) || input.onFailure !== 'ask') return 'leave';
   const steps = stuck.map(({ step }) => `"${step}"`).join(', ');
   const reasons = [...new Set(stuck.map(({ because }) => firstLine(because)))].join('; ');
   const choice = await pose(
-    account,
+    status,
     {
-      id: account.nextQuestionId(),
+      id: status.nextQuestionId(),
       text: shortened(
         `Cannot undo ${steps}: ${reasons}. Try again, wait an hour for it, or leave it?`,
         LONGEST_QUESTION,
@@ -96,13 +96,13 @@ export const declined = (message: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(message, 'Declined');
 
 async function askAboutFailure(operation: Asking, step: string, error: TemporalFailure): Promise<string> {
-  const { account, input } = operation;
+  const { status, input } = operation;
   // Past the point of no return there is nothing to roll back to.
-  const back = account.noReturn === undefined;
+  const back = status.noReturn === undefined;
   if (operation.onFailure !== 'ask') return back ? operation.onFailure : 'keep';
   if (isSchedule(input.actor)) return back ? 'roll-back' : 'keep';
   return ask(operation, {
-    id: account.nextQuestionId(),
+    id: status.nextQuestionId(),
     text: shortened(whatHappened(step, error), LONGEST_QUESTION),
     choices: back ? ['retry', 'roll-back', 'keep'] : ['retry', 'keep'],
     default: back ? operation.row.onFailure : 'keep',
@@ -125,7 +125,7 @@ const BEYOND_DECISION: readonly string[] = ['Conflict', 'Fenced'] satisfies Fail
 export async function overcome(operation: Asking, step: string, error: TemporalFailure): Promise<void> {
   if (operation.ending) throw operation.ending;
   if (BEYOND_DECISION.includes(failureType(error)))
-    throw operation.end(operation.account.noReturn === undefined ? error : keeping(error));
+    throw operation.end(operation.status.noReturn === undefined ? error : keeping(error));
   const choice = await askAboutFailure(operation, step, error);
   if (choice === 'retry') return;
   throw operation.end(choice === 'keep' ? keeping(error) : error);

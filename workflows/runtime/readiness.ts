@@ -18,7 +18,7 @@ export async function untilReady(
   const { noun, readySeconds } = resources[kind];
   if (readySeconds === undefined) return;
   const what = `${noun} ${known.id} to be ready`;
-  await operation.account.during(deadlineOf(what, READY_GIVE_UP_MS), () =>
+  await operation.status.during(deadlineOf(what, READY_GIVE_UP_MS), () =>
     scheduleActivity(
       `${kind}.ready`,
       [{ ...input, known }],

@@ -3,28 +3,28 @@ import type { FailureType } from '../../domain/errors.ts';
 import type { About } from '../../domain/lock/scope.ts';
 import type { OperationInput, OperationRow } from '../../domain/operations/row.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import type { Account } from './status.ts';
+import type { OperationStatus } from './status.ts';
 import { failureType, foreignIds } from './failure-types.ts';
 import { needsTurn } from './early-approval.ts';
 import { ask, overcome, type Asked, type Asking } from './questions.ts';
 import { Undos } from './undo-stack.ts';
 
 /** Whether an operation goes on: it may be paused, asked about, or at its end. */
-export class Course implements Asking {
+export class RunControl implements Asking {
   /** What holds for its kind, whoever starts it. */
   readonly row: OperationRow;
   readonly input: OperationInput & About;
-  readonly account: Account;
+  readonly status: OperationStatus;
   /** The frame's alone; operations say `keep` and `pastReturn`. */
   readonly undos = new Undos();
   #ending: TemporalFailure | undefined;
   #turn: Promise<void> = Promise.resolve();
   #onFailure: OperationInput['onFailure'];
 
-  constructor(row: OperationRow, input: Course['input'], account: Account) {
+  constructor(row: OperationRow, input: RunControl['input'], status: OperationStatus) {
     this.row = row;
     this.input = input;
-    this.account = account;
+    this.status = status;
     this.#onFailure = input.onFailure;
   }
 
@@ -57,8 +57,8 @@ export class Course implements Asking {
 
   /** Resolves when not paused; throws when aborted or when another step's failure ends the operation. */
   async gate(): Promise<void> {
-    const { account } = this;
-    if (account.paused) await condition(() => !account.paused || this.#ending !== undefined);
+    const { status } = this;
+    if (status.paused) await condition(() => !status.paused || this.#ending !== undefined);
     if (this.#ending) throw this.#ending;
   }
 
@@ -92,13 +92,13 @@ export class Course implements Asking {
     for (let retries = 0; ; retries++) {
       try {
         const result = await body(retries);
-        if (retries > 0) this.account.step(step, { state: 'done' });
+        if (retries > 0) this.status.step(step, { state: 'done' });
         return result;
       } catch (error) {
         if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
         if (passing.some((type) => type === failureType(error))) throw error;
         needsTurn(this);
-        this.account.step(step, { state: 'failed', error: reasonOf(error) });
+        this.status.step(step, { state: 'failed', error: reasonOf(error) });
         for (const id of foreignIds(error)) this.undos.leave(id);
         // One failure after the other: what is decided about the first may end the operation.
         const decided = this.#turn.then(() => overcome(this, step, error));

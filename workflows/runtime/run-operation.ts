@@ -20,7 +20,7 @@ import {
   type OperationRow,
 } from '../../domain/operations/row.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { Account } from './status.ts';
+import { OperationStatus } from './status.ts';
 import { makeAdmission } from './admission.ts';
 import { askFirst } from './approval.ts';
 import { ABORTED, installControls } from './controls.ts';
@@ -38,16 +38,16 @@ export async function runOperation<S extends InputSchema, R>(
   body: (operation: Operation, input: z.output<S>) => Promise<R>,
 ): Promise<R> {
   const input = parseInput(row, raw);
-  const account = new Account(input);
+  const status = new OperationStatus(input);
   const root = new CancellationScope();
-  const operation: Operation = new Operation(row, input, account, () => admission.fence);
+  const operation: Operation = new Operation(row, input, status, () => admission.fence);
   const admission = makeAdmission(operation);
-  installControls(account, () => root.cancel());
+  installControls(status, () => root.cancel());
   root.cancelRequested.catch(() => {
     // A cancel from the Temporal UI passes by the controls; what has no way back goes on all the same.
-    if (account.noReturn !== undefined) return;
+    if (status.noReturn !== undefined) return;
     operation.end(new CancelledFailure('Aborted'));
-    if (account.phase === 'running') account.undoing(ABORTED);
+    if (status.phase === 'running') status.undoing(ABORTED);
   });
   let result: R;
   try {
@@ -66,7 +66,7 @@ export async function runOperation<S extends InputSchema, R>(
   } catch (error) {
     // A bug in workflow code undoes nothing: the task is retried until fixed code is deployed.
     if (!(error instanceof TemporalFailure)) throw error;
-    const aborted = root.consideredCancelled && account.noReturn === undefined;
+    const aborted = root.consideredCancelled && status.noReturn === undefined;
     const cause = aborted && !isCancellation(error) ? new CancelledFailure('Aborted', [], error) : error;
     throw await CancellationScope.nonCancellable(async () => {
       const failure = await fail(operation, cause);

@@ -164,7 +164,7 @@ export class Waits {
 const now = (): string => new Date().toISOString();
 
 /** What an operation can say about itself at any moment, and what was said to it. */
-export class Account {
+export class OperationStatus {
   readonly #input: OperationInput & { readonly zone?: string | undefined };
   readonly #startedAt: string;
   readonly #steps = new StepLog();

@@ -1,5 +1,5 @@
 import { isCancellation, scheduleActivity, TemporalFailure } from '@temporalio/workflow';
-import type { EffectInput } from '../../activities/runtime/handler-types.ts';
+import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import { dependenciesOf, layersOf, resolveOutputs, type PlannedStep, type Refs } from '../../domain/plan.ts';
 import { RELEASE } from '../../domain/release.ts';
@@ -89,8 +89,7 @@ async function applySteps(
     step,
     needs: dependenciesOf(step).filter((name) => !known.has(name)),
   }));
-  for (const { step } of local)
-    operation.account.step(step.step, { state: 'waiting', summary: step.summary });
+  for (const { step } of local) operation.status.step(step.step, { state: 'waiting', summary: step.summary });
   for (const [depth, layer] of layersOf(steps, known).entries()) {
     for (const step of layer) {
       const needs = local.find((one) => one.step === step)?.needs ?? [];
@@ -132,9 +131,9 @@ async function applyStep(
   await operation.gate();
   const { step, kind, summary } = planned;
   const { zone } = operation.input;
-  const plan = resolveOutputs(planned.plan, refs) as EffectInput['plan'];
+  const plan = resolveOutputs(planned.plan, refs) as HandlerInput['plan'];
   let incarnation = options.incarnation ?? 1;
-  const inputOf = (): EffectInput => ({
+  const inputOf = (): HandlerInput => ({
     owner: ownerOf(operation, planned, incarnation),
     plan,
   });
@@ -151,7 +150,7 @@ async function applyStep(
   };
   let undo = register();
   const ref = await operation.orDecide(step, async () => {
-    operation.account.step(step, { state: 'running', summary });
+    operation.status.step(step, { state: 'running', summary });
     await options.ledger?.begin({ step, kind, owner: inputOf().owner, plan });
     try {
       return await createAndSettle(operation, undo, planned);
@@ -168,7 +167,7 @@ async function applyStep(
     }
   });
   if (planned.shared) operation.undos.leave(ref.id);
-  operation.account.step(step, { state: 'done', made: ref.id });
+  operation.status.step(step, { state: 'done', made: ref.id });
   options.ledger?.note({ step, kind, owner: inputOf().owner, plan, ref });
   return ref;
 }
@@ -185,7 +184,7 @@ async function createAndSettle(
   undo: UndoEntry,
   { summary, tags }: PlannedStep,
 ): Promise<Ref> {
-  const { account } = operation;
+  const { status } = operation;
   const { kind, input } = undo;
   const { noun, waitsFor } = resources[kind];
   const taskQueue = queueOf(kind, operation.input.zone);
@@ -203,12 +202,12 @@ async function createAndSettle(
   const ref =
     waitsFor === undefined
       ? await create()
-      : await account.during(
+      : await status.during(
           deadlineOf(`${noun} (${input.owner.step}): ${waitsFor}`, JOIN_GIVE_UP_MS),
           create,
         );
   undo.unanswered = false;
-  undo.input = { ...input, known: ref } as EffectInput;
+  undo.input = { ...input, known: ref } as HandlerInput;
   await untilReady(operation, kind, input, ref);
   return ref;
 }

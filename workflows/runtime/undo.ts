@@ -8,13 +8,13 @@ import {
   TemporalFailure,
 } from '@temporalio/workflow';
 import type { SweepScope } from '../../activities/cloud/aws/found.ts';
-import type { EffectInput } from '../../activities/runtime/handler-types.ts';
+import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { SweepResult } from '../../activities/zone/sweep-queries.ts';
 import type { Lease } from '../../domain/lock/fence.ts';
 import { QUEUES } from '../../domain/queues.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import type { Account } from './status.ts';
+import type { OperationStatus } from './status.ts';
 import { wasNotTakenUp } from './failure-types.ts';
 import { askAboutUndo, type Asking, type Stuck } from './questions.ts';
 import { onQueue, queueOf } from './queues.ts';
@@ -24,7 +24,7 @@ import { LOOK, UNDO } from './retries.ts';
 export interface UndoEntry {
   readonly kind: Kind;
   /** With what its do returned, once it has: that is found also when somebody changed it since. */
-  input: EffectInput;
+  input: HandlerInput;
   /** Later layers are undone before earlier ones; entries of one layer at the same time. */
   readonly layer: number;
   /** Always undone, also after success: builders, their network. */
@@ -36,7 +36,7 @@ export interface UndoEntry {
 
 /** Whose undo it is: without the operation's lease on its zone nothing of the zone may be unmade. */
 export interface Undoing {
-  readonly account: Account;
+  readonly status: OperationStatus;
   readonly lease: Lease;
 }
 
@@ -63,13 +63,13 @@ export async function unwind(
 
 async function undoOne(
   { kind, input, zone, unanswered }: UndoEntry,
-  { account, lease }: Undoing,
+  { status, lease }: Undoing,
   silent: Set<string>,
   patience: ActivityOptions,
 ): Promise<Stuck | undefined> {
   const { step } = input.owner;
   const taskQueue = queueOf(kind, zone);
-  account.step(step, { state: 'undoing' });
+  status.step(step, { state: 'undoing' });
   try {
     if (silent.has(taskQueue)) throw nobodyWorks(taskQueue);
     const undo = { ...input, ...(unanswered ? { mayAppear: true } : {}), lease };
@@ -78,14 +78,14 @@ async function undoOne(
       [undo],
       onQueue(taskQueue, { ...patience, summary: `undoing ${step}` }),
     );
-    account.step(step, { state: 'undone' });
+    status.step(step, { state: 'undone' });
     return undefined;
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
     if (wasNotTakenUp(error)) silent.add(taskQueue);
     const because = reasonOf(silent.has(taskQueue) ? nobodyWorks(taskQueue) : error);
     log.error('Cannot undo step', { step, error });
-    account.step(step, { state: 'left', error: because });
+    status.step(step, { state: 'left', error: because });
     return { step, because };
   }
 }
@@ -105,7 +105,7 @@ export async function unwindOrAsk(
 ): Promise<readonly Stuck[]> {
   let left = entries;
   for (let patience = UNDO; ;) {
-    const stuck = await operation.account.expecting(SLOW_MS, 'undoing what was done', () =>
+    const stuck = await operation.status.expecting(SLOW_MS, 'undoing what was done', () =>
       unwind(left, operation, patience),
     );
     const choice = stuck.length === 0 ? 'leave' : await askAboutUndo(operation, stuck);

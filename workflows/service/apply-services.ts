@@ -17,8 +17,8 @@ import { adjustService } from './adjust.ts';
 import { servicesKeeper, type ServicesKeeper } from './record.ts';
 import { ended } from './retire.ts';
 import { rollService, type RollResult } from './roll.ts';
-import { correctRecord, plainly, refuseAutoscalers } from './rolling-service-update.ts';
-import { drained, thawed, type Patience } from './waits.ts';
+import { correctRecord, withoutStatus, refuseAutoscalers } from './rolling-service-update.ts';
+import { drained, thawed, type ServiceWait } from './waits.ts';
 
 export interface ApplyServicesResult {
   readonly zone: string;
@@ -95,7 +95,9 @@ async function begin(operation: Operation, input: Input): Promise<Course> {
   // What others hold is theirs to write down.
   const held = Object.entries(running).filter(([service]) => changes?.includes(service) ?? true);
   await correctRecord(servicesKeeper(operation, input, recorded), recorded, Object.fromEntries(held));
-  const there = Object.fromEntries(Object.entries(running).map(([name, found]) => [name, plainly(found)]));
+  const there = Object.fromEntries(
+    Object.entries(running).map(([name, found]) => [name, withoutStatus(found)]),
+  );
   const outline = await outlined(operation, 'ApplyServices', { ...input, running: there });
   await approve(operation, outline.hash, `change services of ${zone}`);
   mustHold(outline, input);
@@ -155,7 +157,7 @@ async function removeOne(
  */
 async function removeService(
   operation: Operation,
-  patience: Patience,
+  patience: ServiceWait,
   generations: readonly Generation[],
   drainSeconds: number,
 ): Promise<void> {

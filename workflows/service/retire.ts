@@ -4,7 +4,7 @@ import type { Generation } from '../../domain/services/state/record.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { shrinkSteps, withdrawalSteps, type Going } from './steps.ts';
-import { drained, waiting, type Patience } from './waits.ts';
+import { drained, waiting, type ServiceWait } from './waits.ts';
 
 interface Retirement {
   /** Whole generations, or the highest numbers of one. */
@@ -25,7 +25,7 @@ interface Retirement {
  */
 export async function retire(
   operation: Operation,
-  patience: Patience,
+  patience: ServiceWait,
   { going, keep, drainSeconds, found, move }: Retirement,
 ): Promise<readonly string[]> {
   const { service } = patience;
@@ -43,7 +43,7 @@ export async function retire(
 /** Waits until instances that were to stop have ended. */
 export async function ended(
   operation: Operation,
-  patience: Patience,
+  patience: ServiceWait,
   going: readonly Generation[],
 ): Promise<void> {
   const { service } = patience;

@@ -11,12 +11,12 @@ import { boundText, withoutNaN, type Gate } from '../../domain/services/spec/str
 import { questionKey } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { declined } from '../runtime/questions.ts';
-import { sideBySide } from '../runtime/parallel.ts';
+import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesKeeper } from './record.ts';
 import { retire, without } from './retire.ts';
 import { generationSteps, growthStep } from './steps.ts';
-import { announced, waiting, type Patience } from './waits.ts';
+import { announced, waiting, type ServiceWait } from './waits.ts';
 
 export interface RollResult {
   readonly service: string;
@@ -87,7 +87,7 @@ async function replace(
     generations = staying;
   };
   const [first, ...others] = moves;
-  await sideBySide(first ? make(first, 0) : Promise.resolve(), keeper.begin(plan));
+  await inParallel(first ? make(first, 0) : Promise.resolve(), keeper.begin(plan));
   for (const [at, one] of others.entries()) await make(one, at + 1);
   return cut;
 }
@@ -103,7 +103,7 @@ interface Growth {
 /** Starts instances in batches, each of them well before the next batch. */
 export async function grow(
   operation: Operation,
-  patience: Patience,
+  patience: ServiceWait,
   { generation, first }: Generation,
   { batches, health, prove }: Growth,
 ): Promise<void> {
@@ -178,7 +178,7 @@ async function settle(operation: Operation, plan: RollPlan, keeper: ServicesKeep
     const settled = operation.asStep(`settle ${service}`, () =>
       operation.act('service.settle', what, `forgetting what was stopped of ${service}`, zone),
     );
-    await sideBySide(settled, keeper.settled(plan));
+    await inParallel(settled, keeper.settled(plan));
   });
 }
 

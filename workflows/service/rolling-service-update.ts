@@ -2,13 +2,13 @@ import { ApplicationFailure } from '@temporalio/workflow';
 import type { FoundService } from '../../activities/service/describe.ts';
 import { operations } from '../../domain/operations.ts';
 import { isSame } from '../../domain/same.ts';
-import { isRoll, wishHash } from '../../domain/services/plan/change.ts';
+import { isRoll, queuedChangeHash } from '../../domain/services/plan/change.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import { generationsOf, type RecordedService, type Running } from '../../domain/services/state/record.ts';
 import { approve } from '../runtime/approval.ts';
 import { planned } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { sideBySide } from '../runtime/parallel.ts';
+import { inParallel } from '../runtime/parallel.ts';
 import { adjustService } from './adjust.ts';
 import { servicesKeeper, type Recorded, type ServicesKeeper } from './record.ts';
 import { rollService, type RollResult } from './roll.ts';
@@ -18,16 +18,16 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
   runOperation(operations.RollingServiceUpdate, raw, async (operation, input) => {
     const { zone, bucket, service } = input;
     const what = `roll ${service} of ${zone}`;
-    if (input.queued) await approve(operation, wishHash(zone, input), what);
+    if (input.queued) await approve(operation, queuedChangeHash(zone, input), what);
     const named = { bucket, zone, services: [service] };
-    const [ground, found] = await sideBySide(
+    const [ground, found] = await inParallel(
       operation.look('services.ground', named, `reading what ${zone} has`),
       operation.look('service.look', { service }, `looking what runs of ${service}`, zone),
     );
     refuseAutoscalers(service, found);
     const keeper = servicesKeeper(operation, input, ground.recorded);
     await correctRecord(keeper, ground.recorded, { [service]: found });
-    const running = plainly(found);
+    const running = withoutStatus(found);
     const [runs, ...others] = running.generations;
     const isSo = others.length === 0 && !input.restart && isSame(ground.recorded[service]?.spec, input.spec);
     // The roll before it was taken back to just what this one wants.
@@ -47,7 +47,7 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
   });
 
 /** What runs, without how it is at this moment. */
-export const plainly = ({ generations, definition, known = [] }: FoundService): Running => ({
+export const withoutStatus = ({ generations, definition, known = [] }: FoundService): Running => ({
   generations: generationsOf(generations),
   definition,
   known,

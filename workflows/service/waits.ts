@@ -8,13 +8,13 @@ import type { RollOptions } from '../../domain/services/plan/roll.ts';
 import type { Operation, WaitOptions } from '../runtime/operation.ts';
 
 /** Where and how patiently a service is waited for. */
-export interface Patience {
+export interface ServiceWait {
   readonly zone: string;
   readonly service: string;
   readonly options: Pick<RollOptions, 'progressSeconds' | 'giveUpSeconds'>;
 }
 
-export const waiting = ({ zone, options }: Patience, what: string, extraMs = 0): WaitOptions => ({
+export const waiting = ({ zone, options }: ServiceWait, what: string, extraMs = 0): WaitOptions => ({
   what,
   zone,
   progressMs: options.progressSeconds * 1_000 + extraMs,
@@ -25,7 +25,7 @@ export const waiting = ({ zone, options }: Patience, what: string, extraMs = 0):
  * Returns what is found of a service once discovery is not frozen. When all presence of a service is lost at once it is discovery that is broken
  * and not the service: routers keep what they have, and a roll changes nothing until somebody is heard again.
  */
-export const thawed = (operation: Operation, patience: Patience): Promise<FoundService> =>
+export const thawed = (operation: Operation, patience: ServiceWait): Promise<FoundService> =>
   operation.waitFor(
     'service.thawed',
     { service: patience.service },
@@ -39,7 +39,7 @@ export const thawed = (operation: Operation, patience: Patience): Promise<FoundS
 /** Waits for something of the routers; where all presence is lost it is asked again once that is there. */
 async function unfrozen<T extends { readonly frozenSince?: string | undefined }>(
   operation: Operation,
-  patience: Patience,
+  patience: ServiceWait,
   wait: () => Promise<T>,
 ): Promise<T> {
   for (;;) {
@@ -52,7 +52,7 @@ async function unfrozen<T extends { readonly frozenSince?: string | undefined }>
 /** Waits until so many are announced and known to every router. */
 export function announced(
   operation: Operation,
-  patience: Patience,
+  patience: ServiceWait,
   instances: Instances,
   atLeast: number,
 ): Promise<Announced> {
@@ -64,7 +64,7 @@ export function announced(
 }
 
 /** Waits until every router knows the service as its definition says. */
-export function reached(operation: Operation, patience: Patience): Promise<Routed> {
+export function reached(operation: Operation, patience: ServiceWait): Promise<Routed> {
   const { service } = patience;
   const what = `every router to know how ${service} is reached`;
   return unfrozen(operation, patience, () =>
@@ -79,7 +79,7 @@ export function reached(operation: Operation, patience: Patience): Promise<Route
  */
 export async function drained(
   operation: Operation,
-  patience: Patience,
+  patience: ServiceWait,
   going: readonly Generation[],
   drainSeconds: number,
 ): Promise<readonly string[]> {

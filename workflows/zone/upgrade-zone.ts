@@ -221,7 +221,7 @@ async function staysHealthy(
     }
   };
   await operation.orDecide(what, () =>
-    operation.asStep(what, () => operation.account.during({ what: summary }, watch), summary),
+    operation.asStep(what, () => operation.status.during({ what: summary }, watch), summary),
   );
 }
 

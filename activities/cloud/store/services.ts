@@ -8,7 +8,7 @@ import {
 } from '../../../domain/services/state/record.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { sha256Hex } from '../../../domain/hash.ts';
-import { groundOf, type ServicesGround } from '../../../domain/services/plan/zone-state.ts';
+import { zoneStateOf, type ZoneState } from '../../../domain/services/plan/zone-state.ts';
 import { servicesKey, servicesSchema, type ServicesSpec } from '../../../domain/services/spec/spec.ts';
 import { manifestKey } from '../../../domain/zone/state/manifest.ts';
 import { mustReadManifest } from './manifests.ts';
@@ -37,13 +37,13 @@ export async function readZoneServices(s3: S3Client, { bucket, zone }: ServicesN
 }
 
 /** What plans about services need of their zone. @throws {ZonewrightError} `Conflict` unless it is active */
-export async function readActiveGround(
+export async function readActiveZoneState(
   s3: S3Client,
   name: ServicesName,
   signal: AbortSignal,
-): Promise<ServicesGround> {
+): Promise<ZoneState> {
   const { manifest, stored } = await readZoneServices(s3, name, signal);
-  if (manifest.state === 'active') return groundOf(manifest, stored?.record);
+  if (manifest.state === 'active') return zoneStateOf(manifest, stored?.record);
   throw new ZonewrightError('Conflict', `Cannot change services of "${name.zone}": it is ${manifest.state}`);
 }
 

@@ -3,7 +3,7 @@ import { InvalidArgumentError, type Command } from 'commander';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { DEFAULT_KUBERNETES } from '../../../domain/zone/spec/versions.ts';
 import type { BakedImage } from '../../images/catalog.ts';
-import type { BakeWishes } from '../../requests/bake-ami.ts';
+import type { BakeOptions } from '../../requests/bake-ami.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { table, verb, type Output } from '../../terminal/output.ts';
 import { startsOperation } from '../shared/operation-command.ts';
@@ -31,7 +31,7 @@ const addBakeCommand = (image: Command): Command =>
       .option('--instance-type <type>', "of the builder, in place of the recipe's")
       .option('--availability-zone <name>', 'of the builder; without it any that has the type')
       .description('bake an image from a recipe; the same content is baked once'),
-    async (sources, folder: string, wishes: BakeWishes) =>
+    async (sources, folder: string, wishes: BakeOptions) =>
       (await import('../../requests/bake-ami.ts')).prepareBakeAmi(sources, folder, wishes),
   );
 

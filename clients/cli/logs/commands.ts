@@ -1,12 +1,12 @@
 /** `zonewright zone logs`, `service logs`, `node logs`. */
 import { InvalidArgumentError, type Command } from 'commander';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { grepExpression, lastLines, type LogLine, type LogWish } from '../../../domain/logs/logs.ts';
+import { grepExpression, lastLines, type LogLine, type LogFilter } from '../../../domain/logs/logs.ts';
 import { printable, printableMessage } from '../../../domain/text/printable.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
-import type { InstanceLogWish } from '../../access/instance-logs.ts';
+import type { InstanceLogOptions } from '../../access/instance-logs.ts';
 import type { Whose } from '../../access/stored-logs.ts';
-import type { MachineLogWish } from '../../access/machine-logs.ts';
+import type { MachineLogOptions } from '../../access/machine-logs.ts';
 import type { Entry } from '../../access/credentials.ts';
 import { verb, type Output } from '../../terminal/output.ts';
 import { whole } from '../shared/numbers.ts';
@@ -54,7 +54,7 @@ function pattern(text: string): string {
   }
 }
 
-async function zoneLogs(output: Output, name: string, wish: LogWish): Promise<ExitCode> {
+async function zoneLogs(output: Output, name: string, wish: LogFilter): Promise<ExitCode> {
   const { findZone } = await import('../../zones/find-zone.ts');
   return showKept(output, await findZone(name), 'all', wish);
 }
@@ -63,16 +63,16 @@ async function serviceLogs(
   output: Output,
   name: string,
   service: string,
-  wish: InstanceLogWish & { readonly gone?: true },
+  wish: InstanceLogOptions & { readonly gone?: true },
 ): Promise<ExitCode> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { findZone } = await import('../../zones/find-zone.ts');
-  const { mustKnow, readGround } = await import('../../services/zone-state.ts');
+  const { mustKnow, readZoneState } = await import('../../services/zone-state.ts');
   const { instanceLogs } = await import('../../access/instance-logs.ts');
   const { instance, gone } = wish;
   // One that is gone may be of a service that is.
   if (gone) return showKept(output, await findZone(name), { service, instance }, wish);
-  const { zone, recorded } = await readGround(loadContext(), name);
+  const { zone, recorded } = await readZoneState(loadContext(), name);
   const { spec } = mustKnow(recorded, service, zone);
   if (spec.containers.length === 0)
     throw new ClientError(
@@ -98,7 +98,7 @@ async function nodeLogs(
   output: Output,
   name: string,
   node: string,
-  wish: MachineLogWish,
+  wish: MachineLogOptions,
 ): Promise<ExitCode | void> {
   const { machineLogs } = await import('../../access/machine-logs.ts');
   const { withSsh } = await import('../../access/ssh.ts');
@@ -119,7 +119,7 @@ async function showKept(
   output: Output,
   manifest: ZoneManifest,
   whose: Whose,
-  wish: LogWish,
+  wish: LogFilter,
 ): Promise<ExitCode> {
   const { keptLogs } = await import('../../access/stored-logs.ts');
   const { machinesOf } = await import('../../zones/machines.ts');
@@ -195,7 +195,7 @@ async function readThroughTunnel(
 export async function showLines(
   output: Output,
   zone: string,
-  wish: LogWish,
+  wish: LogFilter,
   read: (heard: (line: LogLine) => void) => Promise<void>,
 ): Promise<void> {
   const lines: LogLine[] = [];

@@ -1,9 +1,9 @@
 /** `zonewright node`: join machines to a zone, look at them, label, replace and remove them. */
 import type { Command } from 'commander';
-import type { ScriptWish } from '../../requests/join-script.ts';
-import type { JoinWish } from '../../requests/node-join.ts';
-import type { RemoveWish } from '../../requests/node-remove.ts';
-import type { ReplaceWish } from '../../requests/node-replace.ts';
+import type { ScriptOptions } from '../../requests/join-script.ts';
+import type { JoinOptions } from '../../requests/node-join.ts';
+import type { RemoveOptions } from '../../requests/node-remove.ts';
+import type { ReplaceOptions } from '../../requests/node-replace.ts';
 import { verb, type Output } from '../../terminal/output.ts';
 import { addNodeLogs } from '../logs/commands.ts';
 import { wholeNumber } from '../shared/numbers.ts';
@@ -22,7 +22,7 @@ export function addNodeCommands(program: Command): void {
       .option('--machine <name>', 'which slot, e.g. worker-2; the lowest free one without it')
       .option('--count <number>', 'how many, one after the other', wholeNumber, 1)
       .description('join machines to a zone'),
-    async (sources, zone: string, wish: JoinWish) =>
+    async (sources, zone: string, wish: JoinOptions) =>
       (await import('../../requests/node-join.ts')).prepareNodeJoins(sources, zone, wish),
   );
 
@@ -36,7 +36,7 @@ export function addNodeCommands(program: Command): void {
       .option('--expires <duration>', 'how long its token is good; 30m without it', parseDuration)
       .option('--machine <name>', 'which slot, e.g. worker-2; the lowest free one without it')
       .description('write a script that joins a host which is not EC2, and wait for it'),
-    async (sources, zone: string, wish: ScriptWish) =>
+    async (sources, zone: string, wish: ScriptOptions) =>
       (await import('../../requests/join-script.ts')).prepareJoinScript(sources, zone, wish),
   );
 
@@ -68,7 +68,7 @@ export function addNodeCommands(program: Command): void {
       .option('--last', 'also when it is the last of its role')
       .option('--drain-deadline <duration>', 'ask when pods have not left by then', parseDuration)
       .description('drain a node and remove its machine'),
-    async (sources, zone: string, name: string, wish: RemoveWish) =>
+    async (sources, zone: string, name: string, wish: RemoveOptions) =>
       (await import('../../requests/node-remove.ts')).prepareNodeRemove(sources, zone, name, wish),
   );
 
@@ -81,7 +81,7 @@ export function addNodeCommands(program: Command): void {
       .option('--force', 'delete pods, too, that nobody makes anew elsewhere')
       .option('--drain-deadline <duration>', 'ask when pods have not left by then', parseDuration)
       .description('join a node, then remove the one whose place it takes'),
-    async (sources, zone: string, name: string, wish: ReplaceWish) =>
+    async (sources, zone: string, name: string, wish: ReplaceOptions) =>
       (await import('../../requests/node-replace.ts')).prepareNodeReplace(sources, zone, name, wish),
   );
 }

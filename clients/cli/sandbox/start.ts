@@ -116,10 +116,10 @@ async function tellStory(demo: Demo): Promise<ExitCode> {
 async function sayHints({ narrator, options, userContext }: Demo, manifest: ZoneManifest): Promise<void> {
   if (options.once === true) return;
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { readGround } = await import('../../services/zone-state.ts');
+  const { readZoneState } = await import('../../services/zone-state.ts');
   const { closingHints, demoZoneOf, SERVICE } = await import('./demo.ts');
   const context = loadContext();
-  const { recorded } = await readGround(context, manifest.zone);
+  const { recorded } = await readZoneState(context, manifest.zone);
   const temporalUi = context.temporal.ui ?? '';
   narrator.say(
     closingHints(demoZoneOf(manifest), { temporalUi, hasService: SERVICE in recorded, userContext }),

@@ -1,15 +1,15 @@
 /** `zonewright service`: change services of a zone, and look at them. */
 import type { Command } from 'commander';
-import type { ApplyWish } from '../../requests/apply-services.ts';
-import type { RollWish } from '../../requests/roll-options.ts';
-import type { UpdateWish } from '../../requests/rolling-service-update.ts';
+import type { ApplyOptions } from '../../requests/apply-services.ts';
+import type { RollFlags } from '../../requests/roll-options.ts';
+import type { RollingUpdateOptions } from '../../requests/rolling-service-update.ts';
 import { parseDuration, parseDurationOrZero } from '../shared/operation-options.ts';
 import type { Prepare } from '../shared/perform.ts';
-import { addServiceLooks } from './inspect.ts';
+import { addServiceQueries } from './inspect.ts';
 import { plansOperation, startsOperation } from '../shared/operation-command.ts';
 import { count, countOrPart } from '../shared/numbers.ts';
 
-const apply: Prepare<[file: string, wish: ApplyWish]> = async (sources, file, wish) =>
+const apply: Prepare<[file: string, wish: ApplyOptions]> = async (sources, file, wish) =>
   (await import('../../requests/apply-services.ts')).prepareApplyServices(sources, file, wish);
 
 const withRollOptions = (command: Command): Command =>
@@ -60,13 +60,13 @@ export function addServiceCommands(program: Command): void {
       .option('--image <image...>', 'run this image; <container>=<image> where there are several')
       .option('--file <file>', 'take the service as this file has it')
       .description('replace the instances of a service without a lost request'),
-    async (sources, zone: string, name: string, wish: UpdateWish) =>
+    async (sources, zone: string, name: string, wish: RollingUpdateOptions) =>
       (await changes()).prepareRollingUpdate(sources, zone, name, wish),
   );
 
   startsOperation(
     rolling('restart').description('replace the instances of a service by new ones of the same version'),
-    async (sources, zone: string, name: string, wish: RollWish) =>
+    async (sources, zone: string, name: string, wish: RollFlags) =>
       (await changes()).prepareRestart(sources, zone, name, wish),
   );
 
@@ -74,7 +74,7 @@ export function addServiceCommands(program: Command): void {
     rolling('scale')
       .argument('<instances>', 'how many; "all": one for each worker that it may run on')
       .description('start or stop only the instances that are too few or too many'),
-    async (sources, zone: string, name: string, count: string, wish: RollWish) =>
+    async (sources, zone: string, name: string, count: string, wish: RollFlags) =>
       (await changes()).prepareScale(sources, zone, name, count, wish),
   );
 
@@ -82,15 +82,15 @@ export function addServiceCommands(program: Command): void {
     rolling('rollback')
       .option('--to <revision>', 'as "service history" numbers them; the one before without it', count)
       .description('bring a service back to what it was told to be before'),
-    async (sources, zone: string, name: string, wish: RollWish & { readonly to?: number }) =>
+    async (sources, zone: string, name: string, wish: RollFlags & { readonly to?: number }) =>
       (await changes()).prepareRollback(sources, zone, name, wish),
   );
 
   startsOperation(
     about('rm').description('stop a service; "service rollback" brings it back'),
-    async (sources, zone: string, name: string, wish: RollWish) =>
+    async (sources, zone: string, name: string, wish: RollFlags) =>
       (await import('../../requests/apply-services.ts')).prepareServiceRemoval(sources, zone, name, wish),
   );
 
-  addServiceLooks(service);
+  addServiceQueries(service);
 }

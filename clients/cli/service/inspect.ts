@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import type { ExitCode } from '../../../connections/errors.ts';
 import { changesText } from '../../../domain/services/plan/difference.ts';
-import type { ServicesGround } from '../../../domain/services/plan/zone-state.ts';
+import type { ZoneState } from '../../../domain/services/plan/zone-state.ts';
 import { instancesText } from '../../../domain/services/state/instances.ts';
 import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { reasonSuffix } from '../../../domain/text/people.ts';
@@ -11,7 +11,7 @@ import { table, verb, type Output } from '../../terminal/output.ts';
 import { warnUnreadable } from '../../unreadable.ts';
 import { addServiceLogs } from '../logs/commands.ts';
 
-export function addServiceLooks(service: Command): void {
+export function addServiceQueries(service: Command): void {
   service
     .command('list')
     .argument('[zone]', 'e.g. zone03; all active ones without it')
@@ -60,10 +60,10 @@ async function routes(output: Output, zone?: string): Promise<ExitCode | void> {
 
 async function history(output: Output, zone: string, service: string): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { readGround } = await import('../../services/zone-state.ts');
+  const { readZoneState } = await import('../../services/zone-state.ts');
   const { readRevisions } = await import('../../services/revisions.ts');
   const context = loadContext();
-  const ground = await readGround(context, zone);
+  const ground = await readZoneState(context, zone);
   const revisions = await readRevisions(context, ground, service);
   const lines = revisions.map(({ revision, at, version, actor, reason, spec }, place) => {
     const changes = changesText(revisions[place - 1]?.spec, spec).map((line) => `    ${line}`);
@@ -77,10 +77,10 @@ async function history(output: Output, zone: string, service: string): Promise<v
 }
 async function list(output: Output, zone: string | undefined): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
-  const { readGround, readGrounds } = await import('../../services/zone-state.ts');
+  const { readZoneState, readZoneStates } = await import('../../services/zone-state.ts');
   const context = loadContext();
   const grounds =
-    zone === undefined ? await readGrounds(context, warnUnreadable) : [await readGround(context, zone)];
+    zone === undefined ? await readZoneStates(context, warnUnreadable) : [await readZoneState(context, zone)];
   const services = grounds.flatMap((ground) =>
     Object.entries(ground.recorded).map(([name, recorded]) => summary(ground, name, recorded)),
   );
@@ -99,7 +99,7 @@ async function list(output: Output, zone: string | undefined): Promise<void> {
   );
 }
 
-const summary = ({ zone }: ServicesGround, service: string, recorded: RecordedService) => ({
+const summary = ({ zone }: ZoneState, service: string, recorded: RecordedService) => ({
   zone,
   service,
   instances: recorded.generations.map((one) => instancesText(service, one)).join(' and '),

@@ -7,13 +7,13 @@ import type {
   RouterReport,
   ServiceView,
 } from '../../../domain/discovery/values.ts';
-import { readGround } from '../../services/zone-state.ts';
+import { readZoneState } from '../../services/zone-state.ts';
 import { table, type Output } from '../../terminal/output.ts';
 import { lookAtDiscovery } from '../../zones/inspect.ts';
 
 export const printRoutes = (output: Output, name: string | undefined): Promise<ExitCode> =>
   withTemporal(async ({ client, context }) => {
-    const { zone, domain } = await readGround(context, name);
+    const { zone, domain } = await readZoneState(context, name);
     const found = await lookAtDiscovery(client, zone);
     if (found === undefined) {
       throw new ClientError(EXIT.failed, `Cannot look into ${domain}: nobody in it answers`, {

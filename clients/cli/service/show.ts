@@ -5,13 +5,13 @@ import { instancesText, type InstanceState } from '../../../domain/services/stat
 import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { seenAt } from '../../../domain/services/spec/secrets.ts';
 import { urlsOf } from '../../../domain/services/state/urls.ts';
-import { mustKnow, readGround } from '../../services/zone-state.ts';
+import { mustKnow, readZoneState } from '../../services/zone-state.ts';
 import { table, type Output } from '../../terminal/output.ts';
 import { lookAtService } from '../../zones/inspect.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {
-  const ground = await readGround(loadContext(), name);
+  const ground = await readZoneState(loadContext(), name);
   const { recorded: all, zone, domain } = ground;
   const recorded = mustKnow(all, service, zone);
   const urls = urlsOf(service, recorded.definition, ground);

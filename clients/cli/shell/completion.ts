@@ -207,8 +207,8 @@ const VALUES: Readonly<Record<string, (given: Given) => Promise<readonly string[
   },
   service: async ({ zone }) => {
     const { loadContext } = await import('../../../connections/contexts.ts');
-    const { readGround } = await import('../../services/zone-state.ts');
-    return Object.keys((await readGround(loadContext(), zone)).recorded);
+    const { readZoneState } = await import('../../services/zone-state.ts');
+    return Object.keys((await readZoneState(loadContext(), zone)).recorded);
   },
   secret: async () => {
     const { loadContext } = await import('../../../connections/contexts.ts');

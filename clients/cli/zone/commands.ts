@@ -1,6 +1,6 @@
 /** `zonewright zone`: plan, create, look at and destroy zones. */
 import type { Command } from 'commander';
-import type { UpgradeWish } from '../../requests/upgrade-zone.ts';
+import type { UpgradeOptions } from '../../requests/upgrade-zone.ts';
 import { table, verb, type Output } from '../../terminal/output.ts';
 import { addZoneLogs } from '../logs/commands.ts';
 import { percent } from '../shared/numbers.ts';
@@ -141,7 +141,7 @@ function addUpgradeCommand(zone: Command): void {
       )
       .option('--svg', 'a picture of the new zone; changes nothing')
       .description('put a new zone in the place of another; until that one is destroyed, an abort goes back'),
-    async (sources, name: string, wish: UpgradeWish) =>
+    async (sources, name: string, wish: UpgradeOptions) =>
       (await import('../../requests/upgrade-zone.ts')).prepareUpgradeZone(sources, name, wish),
   );
 }

@@ -153,7 +153,7 @@ export function definitionOf(
 }
 
 /** What is written in a service's specification and does nothing yet: one sentence each. */
-export function withoutEffect(name: string, spec: ServiceSpec): string[] {
+export function withoutHandler(name: string, spec: ServiceSpec): string[] {
   const said: string[] = [];
   const say = (is: boolean, what: string) => is && said.push(`${name}: ${what}`);
   say(

@@ -10,13 +10,13 @@ import {
 import { changesText } from './difference.ts';
 import { definitionsOf, mustBeFree } from './free-names.ts';
 import { endpointsIn } from '../spec/endpoints.ts';
-import type { ServicesGround } from './zone-state.ts';
+import type { ZoneState } from './zone-state.ts';
 import { instancesText } from '../state/instances.ts';
 import { nodesText } from './placement.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import type { Generation, Running } from '../state/record.ts';
 import type { RollOptions, RollPlan } from './roll.ts';
-import { withoutEffect } from '../kubernetes/shape.ts';
+import { withoutHandler } from '../kubernetes/shape.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
 export interface Removal {
@@ -64,7 +64,7 @@ export const changedBy = ({ rolls, adjustments, gone }: ApplyOutline, prune: boo
 ];
 
 export interface ApplyRequest {
-  readonly ground: ServicesGround;
+  readonly ground: ZoneState;
   readonly services: ServicesSpec;
   readonly running: Readonly<Record<string, Running>>;
   readonly options: RollOptions;
@@ -121,7 +121,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
 
 /** Services that have none are left out. */
 function notesOf(
-  { publicPorts }: ServicesGround,
+  { publicPorts }: ZoneState,
   services: ServicesSpec,
   changes: readonly ServiceChange[],
 ): ApplyPlan['notes'] {
@@ -132,12 +132,12 @@ function notesOf(
   const all = Object.entries(services).map(([service, spec]) => {
     const port = ports.get(service);
     const unheard = `${service}: port ${port} is not among the border's publicPorts, so nobody outside reaches it`;
-    return [service, [...withoutEffect(service, spec), ...(port === undefined ? [] : [unheard])]] as const;
+    return [service, [...withoutHandler(service, spec), ...(port === undefined ? [] : [unheard])]] as const;
   });
   return Object.fromEntries(all.filter(([, said]) => said.length > 0));
 }
 
-const placementsOf = ({ recorded }: ServicesGround, services: readonly string[]): ApplyPlan['placements'] =>
+const placementsOf = ({ recorded }: ZoneState, services: readonly string[]): ApplyPlan['placements'] =>
   Object.fromEntries(
     services.flatMap((service) => {
       const placement = recorded[service]?.placement;
@@ -146,7 +146,7 @@ const placementsOf = ({ recorded }: ServicesGround, services: readonly string[])
   );
 
 /** A plan as a person reads it before approving it. */
-export function applyText(plan: ApplyPlan, ground: ServicesGround): string {
+export function applyText(plan: ApplyPlan, ground: ZoneState): string {
   const { rolls, adjustments, unchanged, placements, notes, gone, prune } = plan;
   const whereIs = (service: string) =>
     `${service}${placements[service] ? ` (on ${nodesText(placements[service])})` : ''}`;

@@ -6,7 +6,7 @@ import { isSame } from '../../same.ts';
 import { batchesOf } from './batches.ts';
 import { mustNotPassForMachines } from '../spec/deprecated.ts';
 import { changesText } from './difference.ts';
-import type { ServicesGround } from './zone-state.ts';
+import type { ZoneState } from './zone-state.ts';
 import { instancesText } from '../state/instances.ts';
 import { mustBeKnown } from './border-support.ts';
 import { EVERYBODY, nodesText, placeMore } from './placement.ts';
@@ -29,7 +29,7 @@ import { countOfSome } from '../spec/strategy.ts';
 import { CORRECTED_NOTE, hasCorrectedValues, valueLines } from '../spec/values.ts';
 
 /** What somebody wants of one service. */
-export interface ServiceWish {
+export interface DesiredService {
   readonly service: string;
   readonly spec: ServiceSpec;
   readonly options: RollOptions;
@@ -37,8 +37,10 @@ export interface ServiceWish {
 }
 
 /** What an approval is given for where it is not known yet what will run until then. */
-export const wishHash = (zone: string, { service, spec, options, restart = false }: ServiceWish): string =>
-  sha256Hex(canonicalJson({ queued: { zone, service, spec, options, restart } }));
+export const queuedChangeHash = (
+  zone: string,
+  { service, spec, options, restart = false }: DesiredService,
+): string => sha256Hex(canonicalJson({ queued: { zone, service, spec, options, restart } }));
 
 export interface ChangeRequest extends RollRequest {
   /** As the service was specified last; absent where nobody knows. */
@@ -51,8 +53,8 @@ export interface ChangeRequest extends RollRequest {
 
 /** @param running what runs, by the record or as it was found; absent where nothing does */
 export const changeRequest = (
-  ground: ServicesGround,
-  wish: ServiceWish,
+  ground: ZoneState,
+  wish: DesiredService,
   running: Running | undefined,
 ): ChangeRequest => ({
   ...wish,

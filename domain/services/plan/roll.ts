@@ -5,7 +5,12 @@ import type { Placement } from '../../resources/service-placement.ts';
 import { isWithin } from '../../zone/spec/host-paths.ts';
 import type { ImageRules } from '../../zone/spec/image-rules.ts';
 import { mountOf } from '../spec/attributes.ts';
-import { conductOf, conductText, mustBeMeasured, type Conduct } from './rollout-settings.ts';
+import {
+  rolloutSettingsOf,
+  rolloutSettingsText,
+  mustBeMeasured,
+  type RolloutSettings,
+} from './rollout-settings.ts';
 import { credentialText } from '../spec/credentials.ts';
 import { mustNeedNone } from '../kubernetes/node-mounts.ts';
 import { instancesText } from '../state/instances.ts';
@@ -63,7 +68,7 @@ export interface RollRequest {
 }
 
 /** Everything about one roll, decided before anything changes. Plain JSON. */
-export interface RollPlan extends Conduct {
+export interface RollPlan extends RolloutSettings {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
@@ -131,7 +136,7 @@ export function planRoll(request: RollRequest): RollPlan {
     definition: definitionIn(service, spec, request.domain),
     ...(definedAs === undefined ? {} : { definedAs }),
     drainSeconds: spec.drain_seconds,
-    ...conductOf({ service, strategy: spec.strategy, options, count, old }),
+    ...rolloutSettingsOf({ service, strategy: spec.strategy, options, count, old }),
     options,
   };
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
@@ -185,7 +190,7 @@ export function rollText(plan: RollPlan): string {
     `  reached    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all workers`}`,
     ...spec.service_credentials.map((one) => `  keys       ${credentialText(one)}, on each node its own`),
     ...secretLines(spec).map((line) => `  ${line}`),
-    ...conductText(plan).map((line) => `  ${line}`),
+    ...rolloutSettingsText(plan).map((line) => `  ${line}`),
     `  evictions  leave ${budget.after} announced${budget.after < next.count ? '' : ': draining a node will ask; min_available lets some go'}`,
     `  drain      ${drainSeconds} s, soak ${soakSeconds} s`,
   ].join('\n');

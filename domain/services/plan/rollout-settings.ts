@@ -13,7 +13,7 @@ import { batchesOf } from './batches.ts';
 import { movesOf, sumOf, type Move, type Room } from './moves.ts';
 
 /** What nobody asked for is absent. */
-export interface Conduct {
+export interface RolloutSettings {
   /** How many instances of the new generation there are after each batch; the last is all of them. */
   readonly batches: readonly number[];
   /** New ones that serve beside the old for so long, or until somebody agrees, before the others follow. */
@@ -35,7 +35,7 @@ const SOAK_SECONDS = 10;
 export const defaultSoakSeconds = (strategy: ServiceStrategy | undefined): number =>
   strategy?.soak_seconds ?? SOAK_SECONDS;
 
-export interface ConductRequest {
+export interface RolloutOverrides {
   readonly service: string;
   readonly strategy: ServiceStrategy | undefined;
   /** What was said when it was started. */
@@ -50,7 +50,13 @@ export interface ConductRequest {
 }
 
 /** @throws {InvalidInput} when it would take too many batches or moves, or its gate cannot work */
-export function conductOf({ service, strategy = {}, options, count, old }: ConductRequest): Conduct {
+export function rolloutSettingsOf({
+  service,
+  strategy = {},
+  options,
+  count,
+  old,
+}: RolloutOverrides): RolloutSettings {
   mustHaveUsableAddress(service, strategy.gate);
   const canary = old.length === 0 ? undefined : canaryOf(strategy, count);
   const room = roomOf(strategy, count);
@@ -90,14 +96,20 @@ function mustHaveUsableAddress(service: string, gate: Gate | undefined): void {
   throw new InvalidInput(`service "${service}"`, [{ path, value: gate?.prometheus, expected }]);
 }
 
-const canaryOf = ({ canary }: ServiceStrategy, count: number): Conduct['canary'] =>
+const canaryOf = ({ canary }: ServiceStrategy, count: number): RolloutSettings['canary'] =>
   canary && {
     count: countOfSome(canary.instances, count),
     ...(canary.pause_seconds === undefined ? {} : { pauseSeconds: canary.pause_seconds }),
   };
 
 /** As a person reads it before approving it: a line each. */
-export function conductText({ batches, moves = [], canary, gate, onFailure }: Conduct): string[] {
+export function rolloutSettingsText({
+  batches,
+  moves = [],
+  canary,
+  gate,
+  onFailure,
+}: RolloutSettings): string[] {
   const pause = canary?.pauseSeconds === undefined ? 'until somebody agrees' : `for ${canary.pauseSeconds} s`;
   const room = moves.map((move) => ('start' in move ? `${move.start} new` : `${sumOf(move.stop)} old go`));
   return [

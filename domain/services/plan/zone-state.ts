@@ -10,7 +10,7 @@ import { isSame } from '../../same.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
 /** What a plan about services needs to know of their zone. */
-export interface ServicesGround {
+export interface ZoneState {
   readonly zone: string;
   readonly environment: string;
   readonly domain: string;
@@ -36,7 +36,7 @@ export interface ServicesGround {
 }
 
 /** @param record as it lies in the zone store; that of an earlier zone of the same name counts for nothing */
-export function groundOf(manifest: ZoneManifest, record: ServicesRecord | undefined): ServicesGround {
+export function zoneStateOf(manifest: ZoneManifest, record: ServicesRecord | undefined): ZoneState {
   const { zone, environment, domain, createdAt, made, spec } = manifest;
   const { services: recorded, updatedAt: recordedAt } = currentRecord(manifest, record);
   return {
@@ -58,11 +58,11 @@ export function groundOf(manifest: ZoneManifest, record: ServicesRecord | undefi
 }
 
 /** The services of a zone as they were applied last. */
-export const specsOf = ({ recorded }: Pick<ServicesGround, 'recorded'>): ServicesSpec =>
+export const specsOf = ({ recorded }: Pick<ZoneState, 'recorded'>): ServicesSpec =>
   Object.fromEntries(Object.entries(recorded).map(([service, { spec }]) => [service, spec]));
 
 /** Services some of whose workers are gone, each with those that step in, as the cordons of the former had it. */
-export const movedServices = ({ workers, recorded }: ServicesGround): ServicesGround['recorded'] =>
+export const movedServices = ({ workers, recorded }: ZoneState): ZoneState['recorded'] =>
   Object.fromEntries(
     Object.entries(recorded).flatMap(([service, { placement, ...one }]) => {
       const next = placement && placeWithout(service, placement, workers);

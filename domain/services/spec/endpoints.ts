@@ -1,6 +1,6 @@
 import { InvalidInput } from '../../errors.ts';
 import { parse } from '../../input/parse.ts';
-import type { ServicesGround } from '../plan/zone-state.ts';
+import type { ZoneState } from '../plan/zone-state.ts';
 import type { ServiceSpec } from './service.ts';
 import { servicesSchema, type ServicesSpec } from './spec.ts';
 
@@ -14,7 +14,7 @@ type Endpoint = ServiceSpec['public_endpoints'][number];
  *   provider that the zone does not have
  */
 export function endpointsIn(
-  { zone, publicDomain, hasSignIn = false }: Pick<ServicesGround, 'zone' | 'publicDomain' | 'hasSignIn'>,
+  { zone, publicDomain, hasSignIn = false }: Pick<ZoneState, 'zone' | 'publicDomain' | 'hasSignIn'>,
   services: ServicesSpec,
 ): ServicesSpec {
   if (!hasSignIn) mustNeedNoProvider(zone, services);

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
-import { disagreements } from './validation.ts';
+import { crossFieldErrors } from './validation.ts';
 import { EVEN_IF_WRONG, wrongKeys } from '../../input/parse.ts';
 import { serviceName } from './attributes.ts';
 import { serviceSchema } from './service.ts';
@@ -13,7 +13,7 @@ export const servicesSchema = z.record(serviceName, serviceSchema).superRefine((
   // Whether services agree can be said only of those that are right by themselves.
   const wrong = wrongKeys(context.issues);
   const right = Object.entries(services).filter(([name]) => !wrong.has(name));
-  for (const { path, message } of disagreements(Object.fromEntries(right)))
+  for (const { path, message } of crossFieldErrors(Object.fromEntries(right)))
     context.addIssue({ code: 'custom', path: [...path], message });
 }, EVEN_IF_WRONG);
 

@@ -11,14 +11,14 @@ import { valueProblems } from './values.ts';
 
 type Services = Readonly<Record<string, ServiceSpec>>;
 
-export interface Disagreement {
+export interface CrossFieldError {
   readonly path: readonly (string | number)[];
   /** What would have been right. */
   readonly message: string;
 }
 
 /** What cannot be right together, each field being right by itself. */
-export function disagreements(services: Services): Disagreement[] {
+export function crossFieldErrors(services: Services): CrossFieldError[] {
   return [
     ...Object.entries(services).flatMap(([name, spec]) =>
       withinService(spec).map(({ path, message }) => ({ path: [name, ...path], message })),
@@ -27,7 +27,7 @@ export function disagreements(services: Services): Disagreement[] {
   ];
 }
 
-const withinService = (spec: ServiceSpec): Disagreement[] => [
+const withinService = (spec: ServiceSpec): CrossFieldError[] => [
   ...repeated(spec, (one) => one.name, 'name', 'a name that no other container of the service has'),
   ...repeated(spec, (one) => one.port, 'port', 'a port that no other container has: they share an address'),
   ...valueProblems(spec),
@@ -48,7 +48,7 @@ const withinService = (spec: ServiceSpec): Disagreement[] => [
     : []),
 ];
 
-function gateAddress({ strategy }: ServiceSpec): Disagreement[] {
+function gateAddress({ strategy }: ServiceSpec): CrossFieldError[] {
   const message = gateAddressProblem(strategy?.gate);
   return message === undefined ? [] : [{ path: ['strategy', 'gate', 'prometheus'], message }];
 }
@@ -58,7 +58,7 @@ function repeated(
   valueOf: (one: ServiceSpec['containers'][number]) => string | number | undefined,
   field: string,
   message: string,
-): Disagreement[] {
+): CrossFieldError[] {
   const first = (value: unknown) => containers.findIndex((one) => valueOf(one) === value);
   return containers.flatMap((one, at) =>
     valueOf(one) !== undefined && first(valueOf(one)) < at
@@ -67,7 +67,7 @@ function repeated(
   );
 }
 
-const targets = ({ containers }: ServiceSpec): Disagreement[] =>
+const targets = ({ containers }: ServiceSpec): CrossFieldError[] =>
   containers.flatMap(({ volumes }, at) => {
     const all = Object.values(volumes).map((target) => mountOf(target).mountPath);
     const twice = Object.keys(volumes).find(
@@ -78,7 +78,7 @@ const targets = ({ containers }: ServiceSpec): Disagreement[] =>
   });
 
 /** A service is one entry in discovery: one port, one scheme, any number of names. */
-function endpoints({ public_endpoints: all }: ServiceSpec): Disagreement[] {
+function endpoints({ public_endpoints: all }: ServiceSpec): CrossFieldError[] {
   const published = all.filter(({ scheme }) => scheme !== undefined);
   const [first] = published;
   if (!first) return [];
@@ -100,7 +100,7 @@ function endpoints({ public_endpoints: all }: ServiceSpec): Disagreement[] {
   });
 }
 
-function serving(spec: ServiceSpec): Disagreement[] {
+function serving(spec: ServiceSpec): CrossFieldError[] {
   const { containers, public_endpoints: all, health } = spec;
   if (containers.length === 0) return servingUnit(spec);
   const ports = containers.flatMap(({ port }) => (port === undefined ? [] : [port]));
@@ -120,7 +120,7 @@ function serving(spec: ServiceSpec): Disagreement[] {
   return other < 0 ? [] : [{ path: ['containers', other, 'host_port'], message: routed }];
 }
 
-function servingUnit(spec: ServiceSpec): Disagreement[] {
+function servingUnit(spec: ServiceSpec): CrossFieldError[] {
   const port = unitPort(spec);
   if (port === undefined)
     return [{ path: ['public_endpoints'], message: 'one with the port of its unit, or containers' }];
@@ -129,7 +129,7 @@ function servingUnit(spec: ServiceSpec): Disagreement[] {
 }
 
 /** A router asks nobody whom it cannot know. */
-const encrypted = ({ public_endpoints: all, service_credentials: own }: ServiceSpec): Disagreement[] =>
+const encrypted = ({ public_endpoints: all, service_credentials: own }: ServiceSpec): CrossFieldError[] =>
   own.some((one) => sidesOf(one).includes('server'))
     ? []
     : all.flatMap(({ scheme }, at) =>
@@ -140,7 +140,7 @@ const ENCRYPTED =
 
 const HOST_NAME = 'a host name without "zone.local", which is added, e.g. "api" or "*.web"';
 
-const credentials = ({ service_credentials: all, containers }: ServiceSpec): Disagreement[] => [
+const credentials = ({ service_credentials: all, containers }: ServiceSpec): CrossFieldError[] => [
   ...all.flatMap((credential, at) => {
     const { name, extra_san } = credential;
     const path = ['service_credentials', at] as const;

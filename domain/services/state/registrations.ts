@@ -1,5 +1,5 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
-import type { ServicesGround } from '../plan/zone-state.ts';
+import type { ZoneState } from '../plan/zone-state.ts';
 import type { OAuth2Client } from '../spec/oauth2.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
@@ -7,7 +7,7 @@ import type { ServicesSpec } from '../spec/spec.ts';
  * The same services with the versions of their OAuth 2.0 clients: that which a service has, where it is declared alike, else one
  * that there never was. A client that was removed and comes back has another secret.
  */
-export const withRegistrations = (ground: ServicesGround, services: ServicesSpec): ServicesSpec =>
+export const withRegistrations = (ground: ZoneState, services: ServicesSpec): ServicesSpec =>
   Object.fromEntries(
     Object.entries(services).map(([service, { oauth2_clients: clients, ...spec }]) => [
       service,
@@ -18,7 +18,7 @@ export const withRegistrations = (ground: ServicesGround, services: ServicesSpec
   );
 
 function registered(
-  { zone, zoneCreatedAt, recordedAt, recorded }: ServicesGround,
+  { zone, zoneCreatedAt, recordedAt, recorded }: ZoneState,
   service: string,
   client: OAuth2Client,
 ): OAuth2Client {

@@ -1,11 +1,11 @@
-import type { ServicesGround } from '../plan/zone-state.ts';
+import type { ZoneState } from '../plan/zone-state.ts';
 import type { ServiceDefinition } from '../kubernetes/shape.ts';
 
 /** Where a service answers from outside its zone, the address that works everywhere first. */
 export function urlsOf(
   service: string,
   { scheme, hostPort, publicNames, signIn }: ServiceDefinition,
-  { domain, publicDomain }: Pick<ServicesGround, 'domain' | 'publicDomain'>,
+  { domain, publicDomain }: Pick<ZoneState, 'domain' | 'publicDomain'>,
 ): string[] {
   const border = `border.${domain}`;
   if (scheme !== 'tcp') {

@@ -200,7 +200,7 @@ interface Fields {
   readonly alerts?: readonly unknown[] | undefined;
 }
 
-export interface Disagreement {
+export interface CrossFieldError {
   readonly path: readonly PropertyKey[];
   /** What was expected. */
   readonly message: string;
@@ -209,7 +209,7 @@ export interface Disagreement {
 /** What must agree, and the fields that it is about. */
 const RULES: readonly (readonly [
   needs: readonly (keyof Fields)[],
-  find: (fields: Fields) => Disagreement[],
+  find: (fields: Fields) => CrossFieldError[],
 ])[] = [
   [['region', 'availabilityZones'], availabilityZoneProblems],
   [['environment', 'zone', 'network', 'kubernetes'], rangeProblems],
@@ -221,10 +221,10 @@ const RULES: readonly (readonly [
 ];
 
 /** What is wrong between fields, as far as each is right by itself: `wrong` has the others. */
-const disagreements = (fields: Fields, wrong: ReadonlySet<PropertyKey>): Disagreement[] =>
+const disagreements = (fields: Fields, wrong: ReadonlySet<PropertyKey>): CrossFieldError[] =>
   RULES.filter(([needs]) => !needs.some((field) => wrong.has(field))).flatMap(([, find]) => find(fields));
 
-function availabilityZoneProblems({ region, availabilityZones }: Fields): Disagreement[] {
+function availabilityZoneProblems({ region, availabilityZones }: Fields): CrossFieldError[] {
   return availabilityZones.flatMap((name, at) => {
     const path = ['availabilityZones', at];
     if (!new RegExp(`^${region}[a-z]$`).test(name)) {
@@ -234,7 +234,7 @@ function availabilityZoneProblems({ region, availabilityZones }: Fields): Disagr
   });
 }
 
-function rangeProblems({ environment, zone, network, kubernetes }: Fields): Disagreement[] {
+function rangeProblems({ environment, zone, network, kubernetes }: Fields): CrossFieldError[] {
   const vpcCidr = network.cidr ?? zoneCidr(environment.index, zone);
   const pods = parseCidr(kubernetes.podCidr);
   const services = parseCidr(kubernetes.serviceCidr);
@@ -252,7 +252,7 @@ function rangeProblems({ environment, zone, network, kubernetes }: Fields): Disa
     }));
 }
 
-function hostProblems({ environment, zone, network, kubernetes, hosts }: Fields): Disagreement[] {
+function hostProblems({ environment, zone, network, kubernetes, hosts }: Fields): CrossFieldError[] {
   return [network.cidr ?? zoneCidr(environment.index, zone), kubernetes.podCidr, kubernetes.serviceCidr]
     .filter((own) => hosts !== undefined && overlaps(parseCidr(own), parseCidr(hosts.cidr)))
     .map((own) => ({
@@ -262,22 +262,22 @@ function hostProblems({ environment, zone, network, kubernetes, hosts }: Fields)
 }
 
 /** An authority asks at port 80, and so does who does not know of HTTPS yet. */
-function httpsProblems({ border: { publicPorts }, https }: Fields): Disagreement[] {
+function httpsProblems({ border: { publicPorts }, https }: Fields): CrossFieldError[] {
   if (https === undefined || [80, 443].every((port) => publicPorts.includes(port))) return [];
   return [{ path: ['border', 'publicPorts'], message: '80 and 443 among them, which "https" needs' }];
 }
 
-function signInProblems({ https, signIn }: Fields): Disagreement[] {
+function signInProblems({ https, signIn }: Fields): CrossFieldError[] {
   if (signIn === undefined || https !== undefined) return [];
   return [{ path: ['signIn'], message: '"https" beside it: nobody signs in in clear' }];
 }
 
-function alertsProblems({ monitoring, alerts = [] }: Fields): Disagreement[] {
+function alertsProblems({ monitoring, alerts = [] }: Fields): CrossFieldError[] {
   if (alerts.length === 0 || monitoring) return [];
   return [{ path: ['alerts'], message: '"monitoring: true" beside it: nothing else knows of alerts' }];
 }
 
-function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): Disagreement[] {
+function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): CrossFieldError[] {
   const total = workers.reduce((sum, { count }) => sum + count, 0);
   const most = slotsOf('worker', network.cidr);
   const room = nodePodRanges(podCidr);

@@ -1,5 +1,5 @@
 /** Steps of a service on a zone: it comes, another version takes its place, it goes. */
-import { readGround } from '../../../clients/services/zone-state.ts';
+import { readZoneState } from '../../../clients/services/zone-state.ts';
 import { sendServices } from '../../../clients/services/send-services.ts';
 import { withAws } from '../../../connections/aws.ts';
 import { planApply } from '../../../domain/services/plan/apply.ts';
@@ -50,7 +50,7 @@ export const removeService: ZoneStep = {
 export const rollService: ZoneStep = {
   type: 'RollingServiceUpdate',
   prepare: async (lab, zone, run) => {
-    const ground = await readGround(lab.context, zone);
+    const ground = await readZoneState(lab.context, zone);
     const spec = serviceOf('v2');
     const recorded = ground.recorded[SERVICE];
     const { hash } = planRoll({
@@ -80,7 +80,7 @@ async function apply(
   [run, verb]: readonly [run: string, verb: string],
   change: (there: ServicesSpec) => ServicesSpec,
 ): Promise<StartOnZone> {
-  const ground = await readGround(lab.context, zone);
+  const ground = await readZoneState(lab.context, zone);
   const there = Object.entries(ground.recorded).map(([name, { spec }]) => [name, spec] as const);
   const services = change(Object.fromEntries(there));
   const request = { ground, services, running: ground.recorded, options: OPTIONS, prune: true };

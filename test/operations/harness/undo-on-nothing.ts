@@ -3,7 +3,7 @@ import type { Client } from '@temporalio/client';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../../activities/cloud/aws/clients.ts';
-import type { EffectInput } from '../../../activities/runtime/handler-types.ts';
+import type { HandlerInput } from '../../../activities/runtime/handler-types.ts';
 import { createActivities, createPkiActivities } from '../../../activities/index.ts';
 import { DnsLookup } from '../../../connections/dns-lookup.ts';
 import type { Kind } from '../../../domain/resources/index.ts';
@@ -11,7 +11,7 @@ import type { Laboratory } from './laboratory.ts';
 
 export interface Creation {
   readonly kind: Kind;
-  readonly input: EffectInput;
+  readonly input: HandlerInput;
 }
 
 /** What an operation asked its activities to create, as its history has it. */
@@ -21,7 +21,7 @@ export async function creationsOf(temporal: Client, workflowId: string): Promise
     const [, kind] = /^(.+)\.create$/.exec(scheduled?.activityType?.name ?? '') ?? [];
     const data = scheduled?.input?.payloads?.[0]?.data;
     if (kind === undefined || !data) return [];
-    return [{ kind: kind as Kind, input: JSON.parse(Buffer.from(data).toString()) as EffectInput }];
+    return [{ kind: kind as Kind, input: JSON.parse(Buffer.from(data).toString()) as HandlerInput }];
   });
 }
 
@@ -36,7 +36,7 @@ export async function undo({ context }: Laboratory, creations: readonly Creation
     dns: new DnsLookup(),
   };
   const activities = { ...createActivities(clients, settings), ...createPkiActivities(clients, settings) };
-  const named = activities as unknown as Record<string, (input: EffectInput) => Promise<void>>;
+  const named = activities as unknown as Record<string, (input: HandlerInput) => Promise<void>>;
   try {
     for (const { kind, input } of creations) await untilDone(async () => named[`${kind}.delete`]?.(input));
   } finally {

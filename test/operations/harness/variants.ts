@@ -1,8 +1,8 @@
 /** What tests put around the activities of a worker. */
 import { connect } from '../../../activities/cloud/aws/clients.ts';
 import { permitsOf, fenceReader } from '../../../activities/cloud/fences.ts';
-import { effectActivities } from '../../../activities/runtime/handler-activities.ts';
-import { vpcEffect } from '../../../activities/network/vpc-handlers.ts';
+import { handlerActivities } from '../../../activities/runtime/handler-activities.ts';
+import { vpcHandler } from '../../../activities/network/vpc-handlers.ts';
 import type { ZonewrightContext } from '../../../connections/contexts.ts';
 import { settings, type AnyActivities } from '../../../workers/host.ts';
 import { mapped, twice } from './twice.ts';
@@ -12,10 +12,10 @@ export type Wrap = (activities: AnyActivities, context: ZonewrightContext) => An
 /** Broken on purpose: a VPC's activities never see what they made, and nor does anybody who looks for leftovers. */
 const blind: Wrap = (activities, context) => {
   const clients = connect({ ...context.aws, requestTimeoutMs: settings.requestTimeoutMs });
-  const seesNothing = { ...vpcEffect(clients), describe: () => Promise.resolve([]) };
+  const seesNothing = { ...vpcHandler(clients), describe: () => Promise.resolve([]) };
   const readFence = fenceReader(clients.s3, context.store.bucket);
   const broken: AnyActivities = {
-    ...effectActivities('vpc', seesNothing, { ...settings, permits: permitsOf(readFence) }),
+    ...handlerActivities('vpc', seesNothing, { ...settings, permits: permitsOf(readFence) }),
     sweep: () => Promise.resolve({ left: [], againAfterMs: 1 }),
   };
   return mapped(activities, (name, run) => broken[name] ?? run);

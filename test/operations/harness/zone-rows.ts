@@ -1,7 +1,7 @@
 /** Operations on a zone that is there: how to start each, and what brings the zone back to where it was. */
 import { withAws } from '../../../connections/aws.ts';
 import { listBackups } from '../../../clients/etcd/backups.ts';
-import { readGroundIn } from '../../../clients/services/zone-state.ts';
+import { readZoneStateIn } from '../../../clients/services/zone-state.ts';
 import { recordSetsOf } from '../../../clients/zones/environment.ts';
 import { lookAtFoundZone } from '../../../clients/zones/inspect.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
@@ -107,7 +107,7 @@ const label = (verb: string, value: string | null): ZoneStep => ({
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
     const request = { machine: 'worker-0', labels: { 'example.com/harness': value } };
-    const ground = await withAws(lab.context, (aws) => readGroundIn(aws, bucket, manifest));
+    const ground = await withAws(lab.context, (aws) => readZoneStateIn(aws, bucket, manifest));
     const { hash } = planLabels(manifest, ground, request);
     return startOn(manifest, run, verb, { ...request, bucket, approvedPlan: hash });
   },

@@ -12,13 +12,13 @@ import {
   tagAtCreation,
   tagsOf,
 } from '../../../activities/cloud/aws/tags.ts';
-import type { Effect } from '../../../activities/runtime/handler-types.ts';
+import type { ResourceHandler } from '../../../activities/runtime/handler-types.ts';
 import type { volume } from './volume.ts';
 
 type Plan = z.output<typeof volume.plan>;
 type Ref = z.output<typeof volume.ref>;
 
-export const volumeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): Effect<Plan, Ref> => ({
+export const volumeEffect = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal: abortSignal }) {
     const command = new DescribeVolumesCommand({ Filters: ownerFilters(owner) });
     const { Volumes = [] } = await ec2.send(command, { abortSignal });
