@@ -109,7 +109,7 @@ async function followed(follow: () => Promise<void>): Promise<void> {
     await follow();
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
-    log.error('Cannot keep status of a failed operation', { error });
+    log.error('Cannot keep account of a failed operation', { error });
   }
 }
 

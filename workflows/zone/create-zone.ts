@@ -102,15 +102,15 @@ const mustBeWritable = async (operation: Operation, { bucket, zone }: ZonePlan):
 
 /** Credentials that moved to another account since the plan was made would build the zone there. */
 async function refuseOtherAccount(operation: Operation, plan: ZonePlan): Promise<void> {
-  const summary = 'looking whose status this is';
+  const summary = 'looking whose account this is';
   const { accountId } = await operation.asStep(
     'checks/account',
-    () => operation.look('status.identity', {}, summary),
+    () => operation.look('account.identity', {}, summary),
     summary,
   );
   if (accountId === plan.accountId) return;
   throw ApplicationFailure.nonRetryable(
-    `Cannot create zone ${plan.domain}: it is planned for status ${plan.accountId}, the worker's credentials are of ${accountId}`,
+    `Cannot create zone ${plan.domain}: it is planned for account ${plan.accountId}, the worker's credentials are of ${accountId}`,
     'CloudRefused',
   );
 }
