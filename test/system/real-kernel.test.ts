@@ -151,9 +151,12 @@ function insideNamespace(): void {
       return (await node.certificate()) !== certificate;
     });
     await until('the machine to be ready', JOIN_SECONDS, async () => (await node.report()).phase === 'ready');
-    // Kubelets before 1.36 are restarted for it.
-    await until('its node to be ready', JOIN_SECONDS, async () => node.isReady());
-    assert.match(node.kubectl('exec', 'second', '--', 'echo', 'still here'), /still here/);
+    // Kubelets before 1.36 are restarted for it. The Node stays Ready while the new process is still loading its pods.
+    const exec = async () => node.kubectl('exec', 'second', '--', 'echo', 'still here');
+    assert.match(await until('exec to work again', 180, exec, 2_000), /still here/);
+    assert.ok(node.isReady());
+    const restarts = ['-o', 'jsonpath={.status.containerStatuses[0].restartCount}'];
+    assert.equal(node.kubectl('get', 'pod', 'second', ...restarts), '0');
   });
 
   test('it is drained, and gone', { timeout: 10 * MINUTE }, async () => {
