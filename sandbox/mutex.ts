@@ -1,21 +1,12 @@
-/** Runs one task after the other; a task that fails does not hold up those after it. */
-export class Mutex {
-  #last: Promise<unknown> = Promise.resolve();
+import pLimit, { type LimitFunction } from 'p-limit';
 
-  run<T>(task: () => Promise<T>): Promise<T> {
-    const next = this.#last.then(task, task);
-    this.#last = next.catch(() => undefined);
-    return next;
-  }
-}
+/** Runs tasks with the same key one at a time, in order. Tasks with different keys run concurrently. */
+export class KeyedMutex {
+  readonly #locks = new Map<string, LimitFunction>();
 
-/** The same for each of many things: tasks about one wait for each other, and for nobody else's. */
-export class Mutexes {
-  readonly #of = new Map<string, Mutex>();
-
-  run<T>(id: string, task: () => Promise<T>): Promise<T> {
-    const mutex = this.#of.get(id) ?? new Mutex();
-    this.#of.set(id, mutex);
-    return mutex.run(task);
+  run<T>(key: string, task: () => Promise<T>): Promise<T> {
+    const lock = this.#locks.get(key) ?? pLimit(1);
+    this.#locks.set(key, lock);
+    return lock(task);
   }
 }

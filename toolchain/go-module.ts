@@ -1,12 +1,12 @@
 /** Builds Go programs. `go/<module>/go.mod` pins their versions, and `go.sum` verifies everything that is downloaded. */
 import { readFileSync, renameSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import pLimit from 'p-limit';
 import { cacheRoot } from './cache-folder.ts';
-import { Semaphore } from './semaphore.ts';
 import { type BuildContext, type Package, WAITING } from './tool.ts';
 
 /** Linking and the largest packages use one processor only, so a second build can use the other. */
-const builds = new Semaphore(2);
+const limitBuilds = pLimit(2);
 /** The programs that the sandbox starts with are in one module, so that what they share is compiled once. */
 export const SANDBOX = 'sandbox';
 
@@ -71,7 +71,7 @@ export async function buildGo(
   // Debug information takes a tenth of the compile time, and the linker drops it anyway.
   const flags = ['-trimpath', '-gcflags=all=-dwarf=false', '-ldflags', linker.join(' '), '-o', `${folder}/`];
   context.say(WAITING);
-  await builds.take(() =>
+  await limitBuilds(() =>
     runGo(['build', ...common, ...flags, ...packages], module, context, 'building with Go'),
   );
   for (const [file, path] of Object.entries(binaries)) {

@@ -1,7 +1,7 @@
 /** Boots, stops and captures machines; knows of each one that runs how it ended. */
 import type { ChildProcess } from 'node:child_process';
 import { rm, writeFile } from 'node:fs/promises';
-import { Mutexes } from '../mutex.ts';
+import { KeyedMutex } from '../mutex.ts';
 import type { Network } from '../network/model.ts';
 import { makeCgroups, removeCgroups } from './cgroups.ts';
 import { removeMachines } from './cleanup.ts';
@@ -34,7 +34,7 @@ class SystemdMachines implements Machines {
   readonly #running = new Map<string, RunningMachine>();
   readonly #listeners: Array<(instanceId: string, reason: ExitReason) => void> = [];
   /** Calls about one machine are carried out one after another. */
-  readonly #order = new Mutexes();
+  readonly #order = new KeyedMutex();
   readonly #cutOff = new Set<string>();
   readonly volumes: Volumes;
   /** Interfaces that a machine was booted with before. */

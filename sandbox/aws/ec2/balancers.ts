@@ -70,7 +70,7 @@ export class Balancers {
     balancer.node.close();
     route53.store.balancers.delete(balancer.dnsName);
     await sleep(delays.natMs, undefined, { ref: false });
-    await ec2Lock.run(async () => {
+    await ec2Lock(async () => {
       await emulator.ec2('DeleteNetworkInterface', { NetworkInterfaceId: balancer.interfaceId });
       mirror.guests.delete(balancer.interfaceId);
       await mirror.apply(['networkInterfaceSet']);

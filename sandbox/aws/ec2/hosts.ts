@@ -23,7 +23,7 @@ export async function bootHost(
   mkdirSync(join(withoutCloud, 'etc/cloud'), { recursive: true });
   writeFileSync(join(withoutCloud, 'etc/cloud/cloud-init.disabled'), '');
   mirror.guests.set(interfaceId, { instanceId, outside: address });
-  await ec2Lock.run(() => mirror.apply());
+  await ec2Lock(() => mirror.apply());
   const source = images.images.findLast(({ ownerId }) => ownerId !== world.accountId);
   await machines.boot({
     instanceId,
@@ -42,5 +42,5 @@ export async function removeHosts({ mirror, machines, ec2Lock }: World): Promise
     await machines.remove(instanceId);
     mirror.guests.delete(interfaceId);
   }
-  await ec2Lock.run(() => mirror.apply());
+  await ec2Lock(() => mirror.apply());
 }

@@ -2,8 +2,9 @@
  * Lives of instances: a record per instance beside the emulator's, and the machine that it stands for.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ec2-instance-lifecycle.html
  */
+import type { LimitFunction } from 'p-limit';
 import type { Machines } from '../../machines/model.ts';
-import { Mutexes, type Mutex } from '../../mutex.ts';
+import { KeyedMutex } from '../../mutex.ts';
 import { AwsError } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
 import type { ImageStore } from './images.ts';
@@ -22,14 +23,14 @@ export interface InstanceParts {
   readonly machines: Machines;
   readonly images: ImageStore;
   readonly mirror: NetworkMirror;
-  readonly ec2Lock: Mutex;
+  readonly ec2Lock: LimitFunction;
   readonly haltSeconds: number;
 }
 
 export class Instances {
   readonly #parts: InstanceParts;
   readonly #records = new Map<string, InstanceRecord>();
-  readonly #order = new Mutexes();
+  readonly #order = new KeyedMutex();
   #closing = false;
   hollowType: string | undefined;
 
@@ -134,11 +135,11 @@ export class Instances {
       // What was captured can no longer be written to: the machine gets a new layer over it.
       await machines.remove(record.id);
       record.captured = false;
-      await ec2Lock.run(() => mirror.apply());
+      await ec2Lock(() => mirror.apply());
     }
     if (record.state === 'pending') for (const id of record.diskIds) await machines.volumes.remove(id);
     // Once the lock is free, the call that launched the instance has made its network.
-    await ec2Lock.run(() => Promise.resolve());
+    await ec2Lock(() => Promise.resolve());
     await machines.boot({
       instanceId: record.id,
       layers: images.layerPaths(record.layers),
@@ -153,7 +154,7 @@ export class Instances {
     record.lastConsole = await machines.console(record.id).catch(() => '');
     await machines.remove(record.id);
     for (const id of record.diskIds) await machines.volumes.remove(id);
-    await ec2Lock.run(async () => {
+    await ec2Lock(async () => {
       await releaseRecords(emulator, record);
       if (!record.isHollow) await mirror.apply();
     });

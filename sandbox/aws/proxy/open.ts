@@ -1,8 +1,8 @@
 /** Puts the front together. */
 import { join } from 'node:path';
+import pLimit from 'p-limit';
 import type { StartBalancer } from '../../balancer/model.ts';
 import type { Machines, MetadataSource } from '../../machines/model.ts';
-import { Mutex } from '../../mutex.ts';
 import type { Network, SandboxAddresses } from '../../network/model.ts';
 import { hollowDoor } from '../ec2/hollow.ts';
 import { bootHost, removeHosts } from '../ec2/hosts.ts';
@@ -146,7 +146,7 @@ function makeWorld(
     (id) => natGateways.stateOf(id),
     (): Instances['all'] => instances.all,
   );
-  const ec2Lock = new Mutex();
+  const ec2Lock = pLimit(1);
   const { haltSeconds } = delays;
   const instances: Instances = new Instances({ emulator, machines, images, mirror, ec2Lock, haltSeconds });
   const route53 = new Route53(addresses, delays.changeMs);

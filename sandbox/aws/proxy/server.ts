@@ -171,7 +171,7 @@ export class Front {
     if (call.service === 'iam') return access.change(call.params.get('RoleName'), () => chain(call));
     if (call.service !== 'ec2') return chain(call);
     const follow = async () => isOfHollow(world, call.params) || world.mirror.follow(call.action);
-    return world.ec2Lock.run(() => chain(call).finally(follow));
+    return world.ec2Lock(() => chain(call).finally(follow));
   }
 
   #chain(call: Call): Next {

@@ -1,11 +1,11 @@
 /** What rules know of the sandbox. */
+import type { LimitFunction } from 'p-limit';
 import type { Machines } from '../../machines/model.ts';
 import type { Network, SandboxAddresses } from '../../network/model.ts';
 import type { Emulator } from './emulator.ts';
 import type { Identities } from '../iam/identity.ts';
 import type { ImageStore } from '../ec2/images.ts';
 import type { Instances } from '../ec2/instances.ts';
-import type { Mutex } from '../../mutex.ts';
 import type { NatGateways } from '../ec2/nat-gateways.ts';
 import type { NetworkMirror } from '../ec2/network-mirror.ts';
 import type { Delays, Profile, Quotas } from './profiles.ts';
@@ -30,7 +30,7 @@ export interface World {
   readonly mirror: NetworkMirror;
   readonly route53: Route53;
   /** Held while EC2's records change; whoever holds it sees them stand still. */
-  readonly ec2Lock: Mutex;
+  readonly ec2Lock: LimitFunction;
   readonly natGateways: NatGateways;
   /** Reads EC2 as an administrator sees it, rules applied. */
   readonly read: (action: string, params?: Readonly<Record<string, string>>) => Promise<XmlObject>;

@@ -1,4 +1,5 @@
 /** XML as plain objects: what the emulator answers is read, edited by rules and written again. */
+import XMLBuilder from 'fast-xml-builder';
 import { XMLParser } from 'fast-xml-parser';
 
 export type XmlValue = string | XmlObject | readonly XmlValue[] | undefined;
@@ -21,6 +22,16 @@ const parser = new XMLParser({
   isArray: (name) => name === 'item' || name === 'member',
 });
 
+// The builder's own escaping leaves carriage returns as they are, and XML parsers would read them as line feeds.
+const builder = new XMLBuilder({
+  ignoreAttributes: false,
+  attributeNamePrefix: '@',
+  suppressBooleanAttributes: false,
+  processEntities: false,
+  tagValueProcessor: (_name, value) => escapeXml(String(value)),
+  attributeValueProcessor: (_name, value) => escapeXml(String(value)),
+});
+
 export function parseXml(text: string): XmlDocument {
   const [entry] = Object.entries(parser.parse(text) as XmlObject);
   if (entry === undefined) throw new Error(`Cannot read XML "${text.slice(0, 80)}": expected a root element`);
@@ -29,21 +40,7 @@ export function parseXml(text: string): XmlDocument {
 }
 
 export function renderXml(document: XmlDocument): string {
-  return `<?xml version="1.0" encoding="UTF-8"?>\n${renderElement(document.name, document.fields)}`;
-}
-
-function renderElement(name: string, value: XmlValue): string {
-  if (value === undefined) return '';
-  if (Array.isArray(value)) return value.map((each: XmlValue) => renderElement(name, each)).join('');
-  if (typeof value === 'string') return `<${name}>${escapeXml(value)}</${name}>`;
-  let attributes = '';
-  let children = '';
-  for (const [key, child] of Object.entries(value as XmlObject)) {
-    if (key === '#text') children += escapeXml(child as string);
-    else if (key.startsWith('@')) attributes += ` ${key.slice(1)}="${escapeXml(child as string)}"`;
-    else children += renderElement(key, child);
-  }
-  return `<${name}${attributes}>${children}</${name}>`;
+  return `<?xml version="1.0" encoding="UTF-8"?>\n${builder.build({ [document.name]: document.fields })}`;
 }
 
 function escapeXml(text: string): string {

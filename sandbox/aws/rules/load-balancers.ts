@@ -26,7 +26,7 @@ export function loadBalancers(world: World): Rule {
       if (call.service === 'ec2') return withManagedAddresses(balancers, call, await next(call));
       const answer = isRead(call.action)
         ? await next(call)
-        : await world.ec2Lock.run(() => change(world, balancers, call, next));
+        : await world.ec2Lock(() => change(world, balancers, call, next));
       const result = resultOf(call, answer);
       for (const one of itemsOf(result, 'LoadBalancers'))
         one['State'] = { Code: balancers.stateOf(need(one, 'LoadBalancerArn')) };

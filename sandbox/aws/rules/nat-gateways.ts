@@ -165,7 +165,7 @@ async function release(world: World, record: NatRecord): Promise<void> {
 
 function later(world: World, change: () => Promise<void>): void {
   const timer = setTimeout(() => {
-    const changing = world.ec2Lock.run(async () => {
+    const changing = world.ec2Lock(async () => {
       await change();
       await world.mirror.apply();
     });
