@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { join as shellJoin } from 'shlex';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -69,8 +70,7 @@ function mustRun(machines: readonly MachineState[]): MachineState {
 }
 
 /** Words for the shell of a machine, where they arrive as they are. */
-export const shellLine = (words: readonly string[]): string =>
-  words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ');
+export const shellLine = (words: readonly string[]): string => shellJoin([...words]);
 
 /** @throws {ClientError} before anything is asked for */
 function mustLetIn({ domain, spec }: Pick<ZoneManifest, 'domain' | 'spec'>): void {

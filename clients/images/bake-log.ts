@@ -1,4 +1,5 @@
 /** Follows what the machines of a bake write into the zone store while they work. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { GetObjectCommand, paginateListObjectsV2 } from '@aws-sdk/client-s3';
 import { bakePrefix } from '../../domain/image/archive.ts';
 import { everything } from '../../domain/pages.ts';
@@ -43,17 +44,7 @@ export async function* followBakeLog(
       said.set(Key, { etag: ETag, length: whole.length, rest: whole.length < text.length });
       if (lines.length > 0) yield { source: Key.slice(prefix.length, -'/log'.length), lines };
     }
-    if (!last) await pause(signal);
+    // An abort only ends the sleep early: the loop then polls one last time.
+    if (!last) await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
   }
 }
-
-const pause = (signal: AbortSignal): Promise<void> =>
-  new Promise((resolve) => {
-    const timer = setTimeout(done, POLL_MS);
-    function done(): void {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', done);
-      resolve();
-    }
-    signal.addEventListener('abort', done);
-  });
