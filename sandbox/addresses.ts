@@ -1,4 +1,4 @@
-/** Chooses what keeps sandboxes on one computer apart: an index with its addresses, and ports. */
+/** Gives each sandbox on a host its own index, from which its addresses and ports are derived. */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
@@ -10,9 +10,9 @@ import { readState } from './state.ts';
 import { withLock } from '../toolchain/lock.ts';
 
 const INDEXES = 16;
-/** Which sandbox's state folder holds which index; gone after a restart of the computer, as the networks are. */
+/** Maps each index to a sandbox's state folder. A host reboot clears it, along with the sandbox networks. */
 const RESERVATIONS = '/run/zonewright';
-/** Below the range that the kernel takes outgoing connections' ports from. */
+/** Below the kernel's ephemeral port range. */
 const FIRST_PORT = 21_000;
 const PORTS_PER_SANDBOX = 100;
 
@@ -27,7 +27,7 @@ export function addressesOf(index: number): SandboxAddresses {
   };
 }
 
-/** Takes the lowest index that no sandbox, network or route of this computer uses. @throws {SandboxError} `no-index` */
+/** Reserves the lowest index that no sandbox, network or route on the host uses. @throws {SandboxError} `no-index` */
 export function reserveIndex(home: string): Promise<number> {
   mkdirSync(RESERVATIONS, { recursive: true });
   return withLock(join(RESERVATIONS, 'index.lock'), async () => {
@@ -38,22 +38,22 @@ export function reserveIndex(home: string): Promise<number> {
     }
     throw new SandboxError(
       'no-index',
-      `Cannot start a sandbox: ${INDEXES} run on this computer already, expected fewer`,
+      `Cannot start a sandbox: this computer already runs the maximum of ${INDEXES}`,
     );
   });
 }
 
-/** True while any sandbox of this computer holds an index. */
+/** Whether any sandbox on this host has reserved an index. */
 export const isAnyReserved = (): boolean =>
   Array.from({ length: INDEXES }, (_, index) => holderOf(index)).some((holder) => holder !== undefined);
 
-/** Gives back the index that `home` holds. */
+/** Releases the index reserved for the state folder `home`. */
 export function releaseIndex(home: string): void {
   const index = reservedIndex(home);
   if (index !== undefined) rmSync(reservation(index), { force: true });
 }
 
-/** The index that `home` holds, which is known even when its state file is lost. */
+/** The index reserved for the state folder `home`. Works even if the state file is lost. */
 export function reservedIndex(home: string): number | undefined {
   for (let index = 0; index < INDEXES; index++) {
     if (holderOf(index) === home) return index;
@@ -69,13 +69,13 @@ const reservation = (index: number): string => join(RESERVATIONS, `index-${index
 
 async function isFree(index: number, home: string): Promise<boolean> {
   const holder = holderOf(index);
-  // A holder whose state is gone was removed without `down`; the network tells whether anything is left.
+  // If the holder's state file is gone, it was deleted without `down`. Check below whether its network remains.
   if (holder !== undefined && holder !== home && readState(holder)) return false;
   if (existsSync(`/sys/class/net/${computerLink(index)}`)) return false;
   return (await namespacesOf(index)).length === 0 && !isRouted(addressesOf(index));
 }
 
-/** Whether a route of this computer, other than the default one, leads to the sandbox's addresses already. */
+/** Whether a non-default route on the host already covers the sandbox's addresses. */
 function isRouted({ computer, elasticCidr, nameServerCidr }: SandboxAddresses): boolean {
   const wanted = [computer, elasticCidr, nameServerCidr].map((block) =>
     fromDotted(block.split('/')[0] ?? block),
@@ -95,12 +95,12 @@ function readRoutes(): { network: number; mask: number }[] {
 
 const fromDotted = (address: string): number =>
   address.split('.').reduce((sum, octet) => sum * 256 + Number(octet), 0);
-/** The kernel prints addresses as hexadecimal words in the computer's own byte order. */
+/** /proc/net/route prints addresses as hexadecimal words in host byte order. */
 const fromKernel = (word = '0'): number => Buffer.from(word.padStart(8, '0'), 'hex').readUInt32LE(0);
 
 /**
- * As many free ports as names: from a block by the sandbox's index, so that addresses stay the same from run to
- * run, or exactly from `base` on.
+ * Picks a free port for each name. With `base`, the ports are consecutive from `base`. Otherwise they come from a block
+ * determined by the sandbox's index, which keeps URLs stable between runs.
  * @throws {SandboxError} `port-in-use`
  */
 export async function choosePorts<Name extends string>(
@@ -127,7 +127,7 @@ export async function choosePorts<Name extends string>(
 const portInUse = (port: number, base: number, count: number): string =>
   `Cannot listen on port ${port}: it is in use, expected ports ${base} to ${base + count - 1} to be free`;
 
-/** Free at every IPv4 address, since the sandbox's own do not exist before its network does. */
+/** Tests the wildcard address, because the sandbox's own address does not exist until its network is created. */
 function isFreePort(port: number): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const server = createServer()

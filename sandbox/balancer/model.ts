@@ -1,12 +1,12 @@
-/** The node of a network load balancer: what it is told, and what it tells. */
+/** A listener of a network load balancer node, with its targets and health check. */
 export interface BalancedPort {
   readonly port: number;
   readonly targetPort: number;
   readonly targets: readonly string[];
-  /** Asked for by HTTPS; without it whoever takes a connection is healthy. */
+  /** Path for HTTPS health checks. Default: a target is healthy if it accepts a TCP connection. */
   readonly healthPath?: string | undefined;
   readonly intervalSeconds: number;
-  /** So many checks in a row change the state of a target. */
+  /** Number of consecutive checks needed to change a target's state. */
   readonly threshold: number;
 }
 
@@ -19,5 +19,5 @@ export interface BalancerNode {
   close(): void;
 }
 
-/** @param namespace path of the network namespace of its interface */
+/** @param namespace path of the network namespace that holds the load balancer's interface */
 export type StartBalancer = (namespace: string) => BalancerNode;

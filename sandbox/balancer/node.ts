@@ -1,6 +1,6 @@
 /**
- * The node of a network load balancer, as a process. Unlike a proxy it never tries another target, and where none is healthy it
- * sends to all: https://docs.aws.amazon.com/elasticloadbalancing/latest/network/target-group-health-checks.html
+ * A process that acts as a network load balancer node. Like an NLB, it never retries another target, and it uses all
+ * targets if none is healthy: https://docs.aws.amazon.com/elasticloadbalancing/latest/network/target-group-health-checks.html
  */
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ import type { BalancedPort, TargetState } from './model.ts';
 
 const CHECK_MS = 4_000;
 const servers = new Map<number, Server>();
-/** By `address:port`. */
+/** Keyed by `address:port`. */
 const targets = new Map<
   string,
   { readonly host: string; readonly port: number; readonly targetPort: number; state: TargetState }
@@ -30,17 +30,17 @@ process.on('message', (ports: readonly BalancedPort[]) => {
     if (!ports.some((one) => one.port === port && one.targets.includes(host))) targets.delete(name);
   for (const one of ports) {
     if (!servers.has(one.port))
-      servers.set(one.port, createServer({ allowHalfOpen: true }, pass).listen(one.port, '0.0.0.0'));
+      servers.set(one.port, createServer({ allowHalfOpen: true }, forward).listen(one.port, '0.0.0.0'));
     for (const host of one.targets) if (!targets.has(`${host}:${one.port}`)) void keepChecking(host, one);
   }
-  tell();
+  reportStates();
 });
 
-function tell(): void {
+function reportStates(): void {
   process.send?.(Object.fromEntries([...targets].map(([name, { state }]) => [name, state])));
 }
 
-function pass(client: Socket): void {
+function forward(client: Socket): void {
   const all = [...targets.values()].filter(({ port }) => port === client.localPort);
   const healthy = all.filter(({ state }) => state === 'healthy');
   const choices = healthy.length > 0 ? healthy : all;
@@ -54,24 +54,27 @@ async function keepChecking(host: string, checked: BalancedPort): Promise<void> 
   const { port, targetPort, intervalSeconds, threshold } = checked;
   const [name, target] = [`${host}:${port}`, { host, port, targetPort, state: 'initial' as TargetState }];
   targets.set(name, target);
-  for (let against = 0; targets.get(name) === target;) {
+  for (let mismatches = 0; targets.get(name) === target;) {
     const next = sleep(intervalSeconds * 1_000);
-    const seen = (await answers(host, checked).catch(() => false)) ? 'healthy' : 'unhealthy';
-    against = seen === target.state ? 0 : against + 1;
-    if (against >= threshold || (target.state === 'initial' && seen === 'healthy'))
-      [target.state, against] = [seen, 0];
-    tell();
+    const observed = (await isHealthy(host, checked).catch(() => false)) ? 'healthy' : 'unhealthy';
+    mismatches = observed === target.state ? 0 : mismatches + 1;
+    if (mismatches >= threshold || (target.state === 'initial' && observed === 'healthy'))
+      [target.state, mismatches] = [observed, 0];
+    reportStates();
     await next;
   }
 }
 
-async function answers(host: string, { targetPort: port, healthPath: path }: BalancedPort): Promise<boolean> {
+async function isHealthy(
+  host: string,
+  { targetPort: port, healthPath: path }: BalancedPort,
+): Promise<boolean> {
   const signal = AbortSignal.timeout(CHECK_MS);
-  const asked =
+  const probe =
     path === undefined
       ? connect({ host, port, signal })
       : get({ host, port, path, signal, agent: false, rejectUnauthorized: false });
-  const [answer] = (await once(asked, path === undefined ? 'connect' : 'response')) as [IncomingMessage?];
-  asked.destroy();
-  return (answer?.statusCode ?? 200) < 400;
+  const [response] = (await once(probe, path === undefined ? 'connect' : 'response')) as [IncomingMessage?];
+  probe.destroy();
+  return (response?.statusCode ?? 200) < 400;
 }

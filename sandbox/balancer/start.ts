@@ -2,12 +2,12 @@ import { spawn } from 'node:child_process';
 import { modulePath } from '../../bin/installation.ts';
 import type { StartBalancer, TargetState } from './model.ts';
 
-/** A process in the namespace of its interface, so that routes and security groups hold for it. It ends with this one. */
+/** Runs a node in its interface's namespace, where routes and security groups apply. It exits with this process. */
 export const startBalancer: StartBalancer = (namespace) => {
   const command = [`--net=${namespace}`, process.execPath, modulePath('sandbox/balancer/node.ts')];
   const child = spawn('nsenter', command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
   let states: Readonly<Record<string, TargetState>> = {};
-  child.on('message', (told: typeof states) => (states = told));
+  child.on('message', (reported: typeof states) => (states = reported));
   child.on('error', (error) => console.error('Cannot run a load balancer', error));
   return {
     serve: (ports) => void child.send(ports),

@@ -1,4 +1,4 @@
-/** A server process in a network namespace, started again when it ends by itself. */
+/** Runs a server process in a network namespace and restarts it if it exits. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,12 +10,12 @@ export interface ServerSettings {
   readonly args: readonly string[];
   /** Path of the namespace. */
   readonly namespace: string;
-  /** What it says once it serves. */
+  /** Matches the output that the server prints when it is ready. */
   readonly ready: RegExp;
 }
 
 const READY_MS = 15_000;
-const AGAIN_MS = 500;
+const RESTART_DELAY_MS = 500;
 
 export class NamespaceServer {
   readonly #settings: ServerSettings;
@@ -26,33 +26,35 @@ export class NamespaceServer {
     this.#settings = settings;
   }
 
-  /** Resolves once it serves. @throws {Error} with what it said, when it ends or stays silent */
+  /** Resolves when the server is ready. @throws {Error} with the server's output, if it exits or times out */
   async start(): Promise<void> {
     const { name, command, args, namespace, ready } = this.#settings;
     const child = spawn('nsenter', [`--net=${namespace}`, command, ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     this.#child = child;
-    let said = '';
+    let output = '';
     const serving = new Promise<void>((resolve, reject) => {
-      const hear = (data: Buffer): void => {
-        said = `${said}${data.toString()}`.slice(-2000);
-        if (ready.test(said)) resolve();
+      const onOutput = (data: Buffer): void => {
+        output = `${output}${data.toString()}`.slice(-2000);
+        if (ready.test(output)) resolve();
       };
-      child.stdout.on('data', hear);
-      child.stderr.on('data', hear);
+      child.stdout.on('data', onOutput);
+      child.stderr.on('data', onOutput);
       child.once('error', reject);
-      child.once('exit', (code) => reject(new Error(`Cannot run ${name}: it ended with ${code}: ${said}`)));
+      child.once('exit', (code) =>
+        reject(new Error(`Cannot run ${name}: it exited with code ${code}: ${output}`)),
+      );
     });
-    const silent = AbortSignal.timeout(READY_MS);
+    const timeout = AbortSignal.timeout(READY_MS);
     await Promise.race([
       serving,
-      once(silent, 'abort').then(() =>
-        Promise.reject(new Error(`Cannot run ${name}: not ready in time: ${said}`)),
+      once(timeout, 'abort').then(() =>
+        Promise.reject(new Error(`Cannot run ${name}: not ready in time: ${output}`)),
       ),
     ]).finally(() => serving.catch(() => undefined));
     child.once('exit', (code) => {
-      if (!this.#closing) void this.#again(code, said);
+      if (!this.#closing) void this.#restart(code, output);
     });
   }
 
@@ -69,9 +71,9 @@ export class NamespaceServer {
     await ended;
   }
 
-  async #again(code: number | null, said: string): Promise<void> {
-    console.error(`${this.#settings.name} ended with ${code}, starting it again: ${said}`);
-    await sleep(AGAIN_MS);
+  async #restart(code: number | null, output: string): Promise<void> {
+    console.error(`${this.#settings.name} exited with code ${code}, restarting it: ${output}`);
+    await sleep(RESTART_DELAY_MS);
     if (!this.#closing) await this.start().catch((error: unknown) => console.error(error));
   }
 }

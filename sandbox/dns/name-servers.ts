@@ -1,4 +1,4 @@
-/** Name servers of all hosted zones, and of the root: one CoreDNS in the sandbox's internet. */
+/** Runs one CoreDNS in the sandbox's internet namespace as the name server for the root and all hosted zones. */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Route53 } from '../aws/route53/service.ts';
@@ -7,15 +7,15 @@ import { NamespaceServer } from './child.ts';
 import { Weights } from './weights.ts';
 import { renderFiles } from './zone-file.ts';
 
-/** Changes that come one after another are served together. */
-const GATHER_MS = 50;
+/** Changes within this window are batched into one reload. */
+const RELOAD_DELAY_MS = 50;
 
 export class NameServers {
   readonly #route53: Route53;
   readonly #folder: string;
   readonly #server: NamespaceServer;
   readonly #domains: string[];
-  #gathering: NodeJS.Timeout | undefined;
+  #reloadTimer: NodeJS.Timeout | undefined;
   readonly #weights: Weights;
 
   constructor(options: {
@@ -28,7 +28,7 @@ export class NameServers {
     this.#route53 = options.route53;
     this.#folder = options.folder;
     this.#domains = options.domains.map(normalName);
-    this.#weights = new Weights(options.route53.store, () => this.#gather());
+    this.#weights = new Weights(options.route53.store, () => this.#scheduleReload());
     this.#server = new NamespaceServer({
       name: 'CoreDNS',
       command: options.coredns,
@@ -42,29 +42,29 @@ export class NameServers {
     mkdirSync(this.#folder, { recursive: true });
     this.#write();
     await this.#server.start();
-    this.#route53.onChange(() => this.#gather());
+    this.#route53.onChange(() => this.#scheduleReload());
   }
 
-  /** Has the root delegate a domain to its hosted zone, once there is one: what a registrar does. */
+  /** Acts as the registrar: the root delegates the domain to its hosted zone as soon as one exists. */
   register(domain: string): void {
     const name = normalName(domain);
     if (!this.#domains.includes(name)) this.#domains.push(name);
-    this.#gather();
+    this.#scheduleReload();
   }
 
   async close(): Promise<void> {
     this.#weights.close();
-    clearTimeout(this.#gathering);
+    clearTimeout(this.#reloadTimer);
     await this.#server.close();
   }
 
-  #gather(): void {
-    this.#gathering ??= setTimeout(() => {
-      this.#gathering = undefined;
+  #scheduleReload(): void {
+    this.#reloadTimer ??= setTimeout(() => {
+      this.#reloadTimer = undefined;
       this.#write();
-      // Has CoreDNS read everything anew while it goes on serving.
+      // Makes CoreDNS reload its files without interrupting service.
       this.#server.signal('SIGUSR1');
-    }, GATHER_MS);
+    }, RELOAD_DELAY_MS);
   }
 
   #write(): void {

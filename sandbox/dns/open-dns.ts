@@ -1,11 +1,11 @@
-/** DNS of the sandbox: a root, name servers of the hosted zones, and a resolver for machines. */
+/** Starts the sandbox's DNS: a root server, the hosted zones' name servers, and a resolver for machines. */
 import { join } from 'node:path';
 import type { Route53 } from '../aws/route53/service.ts';
 import { NameServers } from './name-servers.ts';
 import { startResolver } from './resolver.ts';
 
 export interface Dns {
-  /** Has the root delegate a domain to the hosted zone of that name. */
+  /** Delegates a domain from the root to the hosted zone of that name. */
   register(domain: string): void;
   close(): Promise<void>;
 }
@@ -16,7 +16,7 @@ export async function openDns(options: {
   readonly namespace: string;
   readonly coredns: string;
   readonly unbound: string;
-  /** Where the computer asks the resolver. */
+  /** The address at which the host queries the resolver. */
   readonly resolver: string;
   readonly route53: Route53;
   /** Domains registered from the start. */

@@ -1,5 +1,5 @@
 /**
- * Which private addresses of a subnet are free.
+ * Allocates private subnet addresses and public addresses.
  * https://docs.aws.amazon.com/vpc/latest/userguide/subnet-sizing.html
  */
 import ipaddr from 'ipaddr.js';
@@ -7,10 +7,10 @@ import { AwsError } from '../proxy/call.ts';
 import type { World } from '../proxy/world.ts';
 import { itemsOf, need, textOf } from '../proxy/xml.ts';
 
-/** The first four addresses of a subnet and its last are AWS's own. */
+/** AWS reserves the first four addresses of a subnet and the last one. */
 const RESERVED_AT_START = 4;
 
-/** The wanted address if it is free, or else the first free one. @throws {AwsError} where it cannot be had */
+/** Returns the requested address, or the first free one if none is requested. @throws {AwsError} if unavailable */
 export async function claimAddress(
   world: World,
   subnetId: string,
@@ -44,7 +44,7 @@ export async function claimAddress(
   return wanted;
 }
 
-/** @param only where no other is of interest: a subnet may have hundreds */
+/** @param only checks just this address, which is faster when the subnet has hundreds in use */
 async function takenAddresses(world: World, subnetId: string, only?: string): Promise<Set<string>> {
   const found = await world.read('DescribeNetworkInterfaces', {
     'Filter.1.Name': 'subnet-id',
@@ -60,7 +60,7 @@ async function takenAddresses(world: World, subnetId: string, only?: string): Pr
   return taken;
 }
 
-/** The first public address of the sandbox's block that nobody holds. */
+/** The first unused public address in the sandbox's block. */
 export async function freeElasticAddress(world: World): Promise<string> {
   const elastic = itemsOf(await world.read('DescribeAddresses'), 'addressesSet').map((each) =>
     textOf(each, 'publicIp'),
@@ -82,7 +82,10 @@ const numberOf = (address: string): number =>
 const addressOf = (number: number): string =>
   [24, 16, 8, 0].map((shift) => Math.floor(number / 2 ** shift) % 256).join('.');
 
-/** AWS takes any free address that is not reserved for what it places by itself; here that is one which a plan may count on. */
+/**
+ * Picks an address for an interface that AWS places itself. AWS may pick any free, unreserved address, so the sandbox
+ * deliberately picks one that a plan might want to use.
+ */
 export async function anyAddress(world: World, SubnetId: string): Promise<string> {
   const [subnet] = itemsOf(await world.read('DescribeSubnets', { 'SubnetId.1': SubnetId }), 'subnetSet');
   const found = await world.read('GetSubnetCidrReservations', { SubnetId });

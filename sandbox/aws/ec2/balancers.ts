@@ -1,4 +1,4 @@
-/** Lives of network load balancers beside the emulator's records: one node each, in the first of its subnets. */
+/** Runs the network load balancers that the emulator only records. Each has one node, in its first subnet. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BalancedPort, BalancerNode, StartBalancer } from '../../balancer/model.ts';
 import { anyAddress, freeElasticAddress } from './addresses.ts';
@@ -16,11 +16,11 @@ interface Balancer {
 export class Balancers {
   readonly #world: World;
   readonly #start: StartBalancer;
-  /** By their ARNs. */
+  /** Keyed by load balancer ARN. */
   readonly #all = new Map<string, Balancer>();
-  /** By the ARN of their group and their address: when each is drained, or never. */
+  /** Target group ARN → target address → time at which draining ends (Infinity while registered). */
   readonly #targets = new Map<string, Map<string, number>>();
-  /** Who checks the targets of a group. */
+  /** The node and listener port that health-check each target group, by ARN. */
   readonly #served = new Map<string, { readonly node: BalancerNode; readonly port: number }>();
 
   constructor(world: World, start: StartBalancer) {
@@ -43,16 +43,16 @@ export class Balancers {
   stateOf = (arn: string): string =>
     Date.now() < (this.#all.get(arn)?.activeAt ?? Infinity) ? 'provisioning' : 'active';
 
-  async add(made: XmlObject, SubnetId: string, groups: readonly string[]): Promise<void> {
+  async add(created: XmlObject, SubnetId: string, groups: readonly string[]): Promise<void> {
     const world = this.#world;
-    const [arn, dnsName] = [need(made, 'LoadBalancerArn'), `${need(made, 'DNSName')}.`];
-    const card = await world.emulator.ec2('CreateNetworkInterface', {
+    const [arn, dnsName] = [need(created, 'LoadBalancerArn'), `${need(created, 'DNSName')}.`];
+    const nic = await world.emulator.ec2('CreateNetworkInterface', {
       SubnetId,
       PrivateIpAddress: await anyAddress(world, SubnetId),
-      Description: `ELB net/${need(made, 'LoadBalancerName')}`,
+      Description: `ELB net/${need(created, 'LoadBalancerName')}`,
       ...Object.fromEntries(groups.map((id, at) => [`SecurityGroupId.${at + 1}`, id])),
     });
-    const interfaceId = need(objectOf(card, 'networkInterface'), 'networkInterfaceId');
+    const interfaceId = need(objectOf(nic, 'networkInterface'), 'networkInterfaceId');
     const publicIp = await freeElasticAddress(world);
     world.mirror.guests.set(interfaceId, { instanceId: arn, publicIp, isOpen: groups.length === 0 });
     world.route53.store.balancers.set(dnsName, publicIp);
@@ -61,7 +61,7 @@ export class Balancers {
     this.#all.set(arn, { node, interfaceId, dnsName, publicIp, activeAt: Date.now() + world.delays.natMs });
   }
 
-  /** Its interface stays for a while, and keeps subnet, group and gateway from being deleted. */
+  /** As on AWS, the network interface lingers and blocks deletion of its subnet, security group and gateway. */
   async remove(arn: string): Promise<void> {
     const { route53, delays, ec2Lock, emulator, mirror } = this.#world;
     const balancer = this.#all.get(arn);
@@ -77,10 +77,10 @@ export class Balancers {
     });
   }
 
-  setTargets(group: string, addresses: readonly string[], stay: boolean): void {
+  setTargets(group: string, addresses: readonly string[], isRegistered: boolean): void {
     const targets = this.#targets.get(group) ?? new Map<string, number>();
     for (const address of addresses)
-      targets.set(address, stay ? Infinity : Date.now() + this.#world.delays.natMs);
+      targets.set(address, isRegistered ? Infinity : Date.now() + this.#world.delays.natMs);
     this.#targets.set(group, targets);
   }
 
@@ -97,10 +97,10 @@ export class Balancers {
       }));
   }
 
-  /** A target is an address, or the id of an instance. */
+  /** A target is an IP address or an instance id. */
   #hostOf = (target: string): string => this.#world.instances.get(target)?.privateIp ?? target;
 
-  /** Tells the nodes what the records say now. */
+  /** Configures the nodes from the emulator's current listeners and target groups. */
   async follow(): Promise<void> {
     const groups = await this.list('DescribeTargetGroups', 'TargetGroups');
     for (const [LoadBalancerArn, { node }] of this.#all) {

@@ -1,4 +1,4 @@
-/** What descriptions of images and of snapshots have in common. */
+/** Helpers shared by DescribeImages and DescribeSnapshots. */
 import { AwsError, ec2Answer, matchesPattern, type Answer, type Call, type Filter } from '../proxy/call.ts';
 import type { World } from '../proxy/world.ts';
 import type { XmlObject } from '../proxy/xml.ts';
@@ -14,18 +14,18 @@ export function ownedBy(world: World, ownerId: string, owners: readonly string[]
   return owners.some((owner) => (alias[owner] ?? owner) === ownerId);
 }
 
-/** Whether a filter of a description lets something through. */
-export function holds(filter: Filter, facts: Readonly<Record<string, string>>, tags: Tags): boolean {
+/** Whether a resource with these attributes and tags matches a Describe filter. */
+export function holds(filter: Filter, attributes: Readonly<Record<string, string>>, tags: Tags): boolean {
   const { name, values } = filter;
   const matchesAny = (value: string | undefined): boolean =>
     value !== undefined && values.some((pattern) => matchesPattern(pattern, value));
   if (name.startsWith('tag:')) return matchesAny(tags[name.slice(4)]);
   if (name === 'tag-key') return Object.keys(tags).some(matchesAny);
-  if (!(name in facts)) throw new AwsError('InvalidParameterValue', `The filter '${name}' is invalid`);
-  return matchesAny(facts[name]);
+  if (!(name in attributes)) throw new AwsError('InvalidParameterValue', `The filter '${name}' is invalid`);
+  return matchesAny(attributes[name]);
 }
 
-/** The page that is asked for. */
+/** Responds with the page selected by `NextToken` and `MaxResults`. */
 export function page(call: Call, set: string, items: readonly XmlObject[]): Answer {
   const start = Number(call.params.get('NextToken') ?? '0');
   const end = start + Number(call.params.get('MaxResults') ?? items.length);

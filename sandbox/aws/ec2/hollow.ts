@@ -1,13 +1,13 @@
 /**
- * Hollow instances: EC2 has them like any other, and nothing boots for them. They have no place in the computer's network, so
- * there can be hundreds; whoever wants them to say something speaks for them.
+ * Hollow instances, as in kubemark: EC2 lists them normally, but no machine boots. They are not attached to the host's
+ * network, so there can be hundreds. A test that uses them must simulate their agents.
  */
 import type { MetadataSource, RoleCredentials } from '../../machines/model.ts';
 import { requireInstance } from '../rules/describe-instances.ts';
 import { userDataOf } from '../rules/instance-attributes.ts';
 import type { World } from '../proxy/world.ts';
 
-/** What a machine would learn from its metadata. */
+/** The data that a real machine would read from the instance metadata service. */
 export interface HollowInstance {
   readonly privateIp: string;
   readonly userData: string;
@@ -15,11 +15,11 @@ export interface HollowInstance {
 }
 
 export const hollowDoor = (world: World, metadata: MetadataSource) => ({
-  /** Instances of this type are hollow from now on; none without one. */
+  /** Makes new instances of this type hollow. Pass undefined to turn that off. */
   choose(instanceType: string | undefined): void {
     world.instances.hollowType = instanceType;
   },
-  /** Ids of those that run and are reached. */
+  /** Ids of the hollow instances that are running and not disconnected. */
   running: (): string[] =>
     world.instances.all
       .filter((one) => one.isHollow && one.state === 'running' && !one.isCutOff)
@@ -32,7 +32,7 @@ export const hollowDoor = (world: World, metadata: MetadataSource) => ({
 });
 export type HollowDoor = ReturnType<typeof hollowDoor>;
 
-/** Whether a call is about hollow instances and no others: the network has nothing to follow then. */
+/** Whether a call affects only hollow instances, in which case the network needs no update. */
 export function isOfHollow({ instances }: World, params: URLSearchParams): boolean {
   const values = new Set(params.values());
   const named = instances.all.filter(({ id, interfaceId }) => values.has(id) || values.has(interfaceId));

@@ -1,4 +1,4 @@
-/** Machines that EC2 knows nothing of: plain Debian outside a VPC, whose way in is an interface there, as that of a VPN is. */
+/** Simulates non-EC2 hosts: plain Debian machines that reach a VPC through a network interface, as if over a VPN. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
@@ -11,7 +11,7 @@ export const hostSchema = z.strictObject({
 
 const idOf = (interfaceId: string): string => interfaceId.replace('eni-', 'host-');
 
-/** It has no metadata and no credentials. Answers the id of its machine. */
+/** Boots a host, which has no instance metadata or credentials. Returns its machine id. */
 export async function bootHost(
   world: World,
   home: string,
@@ -34,7 +34,7 @@ export async function bootHost(
   return { id: instanceId };
 }
 
-/** Ends all that there are. */
+/** Stops and deletes all hosts. */
 export async function removeHosts({ mirror, machines, ec2Lock }: World): Promise<void> {
   for (const [interfaceId, { instanceId, outside }] of mirror.guests) {
     if (outside === undefined) continue;

@@ -1,5 +1,5 @@
 /**
- * How images are described.
+ * Implements DescribeImages and DescribeImageAttribute.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeImages.html
  */
 import { AwsError, ec2Answer, filtersOf, listOf, type Answer, type Call } from '../proxy/call.ts';
@@ -23,7 +23,7 @@ export function describeImages(world: World, call: Call): Answer {
     (image) =>
       (ids.length === 0 || ids.includes(image.id)) &&
       ownedBy(world, image.ownerId, owners) &&
-      filters.every((filter) => holds(filter, imageFacts(world, image), image.tags)),
+      filters.every((filter) => holds(filter, filterAttributes(world, image), image.tags)),
   );
   return page(
     call,
@@ -46,7 +46,7 @@ export function imageAttribute(world: World, call: Call): Answer {
   return ec2Answer(call, { imageId: id, [attribute]: values[attribute] ?? {} });
 }
 
-function imageFacts(world: World, image: StoredImage): Readonly<Record<string, string>> {
+function filterAttributes(world: World, image: StoredImage): Readonly<Record<string, string>> {
   return {
     name: image.name,
     description: image.description,

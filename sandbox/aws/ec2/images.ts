@@ -1,6 +1,6 @@
 /**
- * Images and snapshots of the sandbox: ordered layers of folders, written down so that they outlive the sandbox's
- * run. The emulator knows nothing of them.
+ * Stores the sandbox's AMIs and snapshots, bypassing the emulator. Each is an ordered list of overlay layers (folders).
+ * They are saved to disk and survive a sandbox restart.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
@@ -15,7 +15,7 @@ export interface StoredSnapshot {
   readonly volumeId: string;
   readonly startTime: string;
   readonly description: string;
-  /** Uppermost first: names of folders beside the store's file, or whole paths. Empty: holds no system. */
+  /** Top layer first: folder names relative to the store, or absolute paths. Empty if there is no OS on it. */
   readonly layers: readonly string[];
   readonly encrypted: boolean;
   readonly kmsKeyId?: string;
@@ -48,9 +48,9 @@ interface Contents {
   snapshots: StoredSnapshot[];
 }
 
-/** Owner of the image that recipes start from: Debian's account. */
+/** Debian's AWS account, which owns the source image of image recipes. */
 export const SOURCE_OWNER = '136693071363';
-const STRANGER = '666666666666';
+const UNTRUSTED_OWNER = '666666666666';
 export const ROOT_DEVICE = '/dev/xvda';
 export const ROOT_GIB = '8';
 
@@ -85,12 +85,12 @@ export class ImageStore {
     return this.snapshots.find((snapshot) => snapshot.id === id);
   }
 
-  /** Whole paths of the layers, uppermost first. */
+  /** Absolute paths of the layers, top layer first. */
   layerPaths(layers: readonly string[]): string[] {
     return layers.map((layer) => resolve(this.#folder, layer));
   }
 
-  /** A name for a layer that is about to be captured, and where it shall lie. It is safe until settled. */
+  /** Reserves a name and path for a new layer. `removeUnused` skips the layer until `settle` is called. */
   newLayer(): { readonly name: string; readonly path: string; settle(): void } {
     const name = newId('layer-');
     this.#arriving.add(name);
@@ -98,8 +98,8 @@ export class ImageStore {
   }
 
   /**
-   * Makes the image that recipes start from. Its id follows from name and folder, so that it is the same after
-   * every start of the sandbox.
+   * Registers the source image of image recipes. Its id is derived from the name and folder, so it is stable across
+   * sandbox restarts.
    */
   registerSource(name: string, folder: string): StoredImage {
     const hash = createHash('sha256').update(`${name}\n${folder}`).digest('hex');
@@ -122,10 +122,10 @@ export class ImageStore {
     });
     const kind = { architecture: 'x86_64', rootDeviceName: ROOT_DEVICE, public: true };
     const image = { ...common, ...facts, ...kind, id, name, creationDate: now, snapshotId, availableAt: 0 };
-    // Anybody can publish an image under any name, and make it the newest.
+    // Add a decoy: on AWS, any account can publish a newer image under the same name.
     const soon = new Date(Date.now() + 3_600_000).toISOString();
-    const planted = { ...image, id: newId('ami-'), ownerId: STRANGER, creationDate: soon };
-    this.#contents.images.push(image, planted);
+    const decoy = { ...image, id: newId('ami-'), ownerId: UNTRUSTED_OWNER, creationDate: soon };
+    this.#contents.images.push(image, decoy);
     this.save();
     return image;
   }
@@ -150,13 +150,13 @@ export class ImageStore {
     this.save();
   }
 
-  /** Writes down what was changed. */
+  /** Writes the store to disk atomically. */
   save(): void {
     writeFileSync(`${this.#file}.new`, JSON.stringify(this.#contents, undefined, 1));
     renameSync(`${this.#file}.new`, this.#file);
   }
 
-  /** Removes layers that no image, no snapshot and none of these instances' disks stand on. */
+  /** Deletes layers that are not in `inUse` and that no image or snapshot references. */
   async removeUnused(inUse: Iterable<string>): Promise<void> {
     const needed = new Set([...inUse, ...this.#arriving]);
     for (const { layers } of [...this.images, ...this.snapshots])

@@ -1,4 +1,4 @@
-/** What the front knows of an instance beside the emulator's record of it. */
+/** Instance state that the proxy tracks in addition to the emulator's record. */
 
 export type InstanceState = 'pending' | 'running' | 'stopping' | 'stopped' | 'shutting-down' | 'terminated';
 
@@ -14,33 +14,33 @@ export const STATE_CODES: Readonly<Record<InstanceState, string>> = {
 export interface InstanceRecord {
   readonly id: string;
   readonly imageId: string;
-  /** As the image store names them, uppermost first; grows when the machine's own layer is captured. */
+  /** Layer names in the image store, top layer first. Capturing the machine's writable layer adds one. */
   layers: readonly string[];
   readonly rootDeviceName: string;
   readonly encrypted: boolean;
   readonly vCpus: number;
   readonly tenancy: string;
-  /** Disks of its type: what is on them outlives a reboot, and no stop. */
+  /** Instance store volumes. Their data survives a reboot but not a stop. */
   readonly diskIds: readonly string[];
   readonly interfaceId: string;
-  /** It has no machine: see `hollow.ts`. */
+  /** True if no machine boots for this instance. See `hollow.ts`. */
   readonly isHollow: boolean;
-  /** Interfaces that go when the instance goes. */
+  /** Network interfaces that are deleted on termination. */
   readonly ownInterfaceIds: readonly string[];
   readonly privateIp: string;
   readonly clientToken?: string;
-  /** Public address that came with the launch; an Elastic IP takes precedence. */
+  /** Public address assigned at launch. An Elastic IP takes precedence. */
   readonly publicIp?: string;
   shutdownBehavior: 'stop' | 'terminate';
   state: InstanceState;
   reason?: { readonly code: string; readonly message: string };
-  /** When that reason came about, as EC2 shows it: `2026-11-21 14:00:00 GMT`. */
+  /** Time of the state change, in EC2's format: `2026-11-21 14:00:00 GMT`. */
   reasonTime?: string;
-  /** The machine's own layer was frozen and stands first in `layers`; nothing was written since. */
+  /** The machine's writable layer was frozen as `layers[0]`, and nothing has been written since. */
   captured?: boolean;
-  /** Last console output of a machine that is no more. */
+  /** Final console output of a terminated machine. */
   lastConsole?: string;
-  /** Its cable is pulled: it runs, and fails its checks. */
+  /** The network link is down: the instance is running but fails its status checks. */
   isCutOff?: boolean;
   terminatedAt?: number;
 }
@@ -58,7 +58,7 @@ export const BOOT_FAILED = {
   message: 'Server.InternalError: Internal error on launch',
 };
 
-/** Notes a change of state with its reason, as DescribeInstances tells it. */
+/** Records a state change and the reason that DescribeInstances will report. */
 export function changeState(
   record: InstanceRecord,
   state: InstanceState,

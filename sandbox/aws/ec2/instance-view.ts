@@ -1,10 +1,10 @@
-/** How an instance is described: the emulator's record, with the life that the front leads for it. */
+/** Merges the proxy's lifecycle state into the emulator's description of an instance. */
 import type { World } from '../proxy/world.ts';
 import { itemsOf, objectOf, type XmlObject } from '../proxy/xml.ts';
 import { STATE_CODES, type InstanceRecord } from './instance-record.ts';
 
-/** What a terminated instance is described without. */
-const GONE = [
+/** Fields that EC2 omits for a terminated instance. */
+const OMITTED_WHEN_TERMINATED = [
   'subnetId',
   'vpcId',
   'privateIpAddress',
@@ -18,7 +18,7 @@ export function stateXml(record: Pick<InstanceRecord, 'state'>): XmlObject {
   return { code: STATE_CODES[record.state], name: record.state };
 }
 
-/** Puts the emulator's description right, in place. */
+/** Corrects the emulator's description in place. */
 export function presentInstance(world: World, instance: XmlObject): void {
   const record = world.instances.get(String(instance['instanceId']));
   if (record === undefined) return;
@@ -42,19 +42,19 @@ export function presentInstance(world: World, instance: XmlObject): void {
   }
   if (record.publicIp !== undefined && instance['ipAddress'] === undefined)
     instance['ipAddress'] = record.publicIp;
-  // Of an instance, the emulator knows the groups it was launched with; its first interface has those in force.
+  // The emulator reports the security groups from launch. The current ones are those of the primary interface.
   const primary = itemsOf(instance, 'networkInterfaceSet').find(
     (nic) => nic['networkInterfaceId'] === record.interfaceId,
   );
   instance['groupSet'] = { item: itemsOf(primary, 'groupSet') };
   if (record.state !== 'terminated') return;
-  for (const name of GONE) delete instance[name];
+  for (const name of OMITTED_WHEN_TERMINATED) delete instance[name];
   instance['blockDeviceMapping'] = '';
   instance['privateDnsName'] = '';
   instance['dnsName'] = '';
 }
 
-/** False once AWS would have forgotten it. */
+/** False once AWS would have stopped listing the terminated instance. */
 export function stillSeen(world: World, record: InstanceRecord): boolean {
   return record.terminatedAt === undefined || Date.now() - record.terminatedAt < world.delays.terminatedMs;
 }

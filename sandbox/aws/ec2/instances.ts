@@ -1,5 +1,5 @@
 /**
- * Lives of instances: a record per instance beside the emulator's, and the machine that it stands for.
+ * Implements the EC2 instance lifecycle. Keeps each instance's state, its machine and the emulator's record in sync.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ec2-instance-lifecycle.html
  */
 import type { LimitFunction } from 'p-limit';
@@ -47,12 +47,12 @@ export class Instances {
     return this.#records.get(id);
   }
 
-  /** From here on machines may end without anything following from it. */
+  /** Starts ignoring machine exits, for sandbox shutdown. */
   close(): void {
     this.#closing = true;
   }
 
-  /** Takes a new instance on and boots its machine once the network is made. */
+  /** Registers a new instance and boots its machine once its network exists. */
   launch(record: InstanceRecord): void {
     this.#records.set(record.id, record);
     this.#boot(record);
@@ -65,7 +65,7 @@ export class Instances {
     this.#boot(record);
   }
 
-  /** With force, as by pulling the plug. */
+  /** With `force`, cuts the power instead of shutting down cleanly. */
   stop(record: InstanceRecord, force: boolean): void {
     changeState(record, 'stopping', USER_SHUTDOWN);
     this.#enqueue(record, async () => {
@@ -87,8 +87,8 @@ export class Instances {
   }
 
   /**
-   * Freezes the disk of a stopped instance into a layer. Further captures of the same disk share it.
-   * A running one is halted for it and boots again, as EC2 does without NoReboot.
+   * Freezes the instance's disk into a layer, which later captures of the unchanged disk reuse.
+   * A running instance is stopped and rebooted, as EC2 does unless NoReboot is set.
    */
   async capture(record: InstanceRecord): Promise<readonly string[]> {
     await this.#order.run(record.id, async () => {
@@ -110,7 +110,7 @@ export class Instances {
     return record.lastConsole ?? this.#parts.machines.console(record.id);
   }
 
-  /** Resolves when nothing of what was begun for the instance is under way. */
+  /** Resolves when all tasks queued for the instance have finished. */
   settled(id: string): Promise<void> {
     return this.#order.run(id, () => Promise.resolve());
   }
@@ -132,13 +132,13 @@ export class Instances {
   async #bootMachine(record: InstanceRecord): Promise<void> {
     const { machines, images, mirror, ec2Lock } = this.#parts;
     if (record.captured === true) {
-      // What was captured can no longer be written to: the machine gets a new layer over it.
+      // A captured layer is read-only, so the machine needs a new writable layer on top.
       await machines.remove(record.id);
       record.captured = false;
       await ec2Lock(() => mirror.apply());
     }
     if (record.state === 'pending') for (const id of record.diskIds) await machines.volumes.remove(id);
-    // Once the lock is free, the call that launched the instance has made its network.
+    // RunInstances holds the lock until it has set up the instance's network.
     await ec2Lock(() => Promise.resolve());
     await machines.boot({
       instanceId: record.id,
@@ -163,17 +163,17 @@ export class Instances {
     record.terminatedAt = Date.now();
   }
 
-  /** Layers that instances stand on, but for one that goes. */
+  /** Layers used by instances that are not terminated, ignoring the instance `except`. */
   layersInUse(except?: InstanceRecord): string[] {
-    const standing = this.all.filter((record) => record.state !== 'terminated' && record !== except);
-    return standing.flatMap(({ layers }) => layers);
+    const live = this.all.filter((record) => record.state !== 'terminated' && record !== except);
+    return live.flatMap(({ layers }) => layers);
   }
 
   async #exited(id: string, reason: 'poweroff' | 'reboot' | 'killed'): Promise<void> {
     const record = this.#records.get(id);
     if (this.#closing || record === undefined) return;
     if (record.state !== 'running' && record.state !== 'pending') return;
-    // Whoever runs the machines boots it again.
+    // `Machines` restarts a rebooted machine itself.
     if (reason === 'reboot') return;
     if (record.shutdownBehavior === 'terminate') return this.terminate(record, OWN_SHUTDOWN);
     changeState(record, 'stopping', OWN_SHUTDOWN);
@@ -190,10 +190,8 @@ export class Instances {
   }
 }
 
-// The emulator's records of an instance: brought in line with what became of its machine.
-
 /**
- * Ends the records of a terminated instance: Elastic IPs are free again, and interfaces that were made for it go.
+ * Updates the emulator for a terminated instance: disassociates its Elastic IPs and deletes its launch interfaces.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/terminating-instances.html
  */
 async function releaseRecords(emulator: Emulator, record: InstanceRecord): Promise<void> {
@@ -208,7 +206,7 @@ async function releaseRecords(emulator: Emulator, record: InstanceRecord): Promi
   }
   await emulator.ec2('TerminateInstances', { 'InstanceId.1': record.id });
   for (const id of interfaces) {
-    // An interface that was there before stays; what shows it to clients takes it as detached.
+    // An interface that existed before the launch is kept. DescribeNetworkInterfaces reports it as detached.
     if (!record.ownInterfaceIds.includes(id)) continue;
     await ignoring('NotFound', emulator.ec2('DeleteNetworkInterface', { NetworkInterfaceId: id }));
   }

@@ -1,4 +1,4 @@
-/** What the metadata service says about an instance, from the front's records. */
+/** Supplies the instance metadata service with data from the proxy's records. */
 import type { InstanceFacts, MetadataSource, RoleCredentials } from '../../machines/model.ts';
 import { AwsError } from '../proxy/call.ts';
 import type { World } from '../proxy/world.ts';
@@ -8,8 +8,8 @@ import { userDataOf } from '../rules/instance-attributes.ts';
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-metadata-security-credentials.html */
 const SESSION_SECONDS = 6 * 3600;
 const RENEWED_BEFORE_MS = 10 * 60_000;
-/** A booting machine asks dozens of times in a row. */
-const REMEMBERED_MS = 1000;
+/** Cache lifetime. A booting machine sends dozens of requests in a row. */
+const CACHE_MS = 1000;
 
 export class FrontMetadata implements MetadataSource {
   readonly #world: World;
@@ -26,8 +26,8 @@ export class FrontMetadata implements MetadataSource {
   facts(vpcId: string, privateIp: string): Promise<InstanceFacts | undefined> {
     const key = `${vpcId} ${privateIp}`;
     const known = this.#facts.get(key);
-    if (known !== undefined && Date.now() - known.at < REMEMBERED_MS) return known.facts;
-    const facts = this.#look(vpcId, privateIp);
+    if (known !== undefined && Date.now() - known.at < CACHE_MS) return known.facts;
+    const facts = this.#lookUp(vpcId, privateIp);
     this.#facts.set(key, { at: Date.now(), facts });
     return facts;
   }
@@ -45,7 +45,7 @@ export class FrontMetadata implements MetadataSource {
     return credentials;
   }
 
-  async #look(vpcId: string, privateIp: string): Promise<InstanceFacts | undefined> {
+  async #lookUp(vpcId: string, privateIp: string): Promise<InstanceFacts | undefined> {
     const world = this.#world;
     const instance = await this.#describe({
       'Filter.1.Name': 'private-ip-address',
@@ -114,7 +114,7 @@ export class FrontMetadata implements MetadataSource {
       const id = textOf(profile, 'InstanceProfileId') ?? '';
       return { arn, id, roleName: textOf(role, 'RoleName') ?? '', roleId: textOf(role, 'RoleId') ?? '' };
     } catch (error) {
-      // Profile or role are deleted: the machine has no credentials any more.
+      // The instance profile or role was deleted, so the machine no longer has credentials.
       if (error instanceof AwsError && error.code === 'NoSuchEntity') return undefined;
       throw error;
     }

@@ -1,5 +1,6 @@
 /**
- * States of NAT gateways over time, and their addresses: the emulator's are available at once and lie in no subnet.
+ * Tracks NAT gateway states and addresses. The emulator's gateways are available instantly and have addresses outside
+ * their subnet.
  * https://docs.aws.amazon.com/vpc/latest/userguide/nat-gateway-troubleshooting.html
  */
 import { isObject, type XmlValue } from '../proxy/xml.ts';
@@ -9,7 +10,7 @@ export interface NatRecord {
   readonly id: string;
   readonly interfaceId: string;
   readonly privateIp: string;
-  /** What the emulator thinks its address is. */
+  /** The private address that the emulator assigned. */
   readonly emulatorIp: string;
   readonly failure?: { readonly code: string; readonly message: string };
   state: 'pending' | 'failed' | 'available' | 'deleting' | 'deleted';
@@ -35,7 +36,7 @@ export class NatGateways {
     return this.#records.get(id);
   }
 
-  /** Puts the addresses that the gateways have in place of those that the emulator made up. */
+  /** Replaces the emulator's gateway addresses in a response with the real ones. */
   correct<T extends XmlValue>(value: T): T {
     const addresses = new Map(this.all.map((record) => [record.emulatorIp, record.privateIp]));
     return addresses.size === 0 ? value : (replaceTexts(value, addresses) as T);

@@ -1,4 +1,4 @@
-/** Keeps the computer's network equal to the emulator's records. */
+/** Keeps the sandbox's Linux network in sync with the emulator's EC2 records. */
 import type { Network } from '../../network/model.ts';
 import type { Emulator } from '../proxy/emulator.ts';
 import { itemsOf } from '../proxy/xml.ts';
@@ -12,12 +12,12 @@ import {
   type Source,
 } from './network-records.ts';
 
-/** Calls that change EC2's records and never the network. */
+/** Mutations that never affect the network. */
 const UNRELATED = /Tags$|Image|Snapshot|Volume|KeyPair|LaunchTemplate|^AllocateAddress$|^RebootInstances$/;
 
 const ALL = Object.keys(SOURCES) as Source[];
 
-/** What a call can change; of anything else, everything. Reading less makes calls quicker. */
+/** The resource sets that each call can change. Calls not listed here reload all sets, which is slower. */
 const CHANGED: ReadonlyArray<readonly [calls: RegExp, changed: readonly Source[]]> = [
   [/SecurityGroup/, ['securityGroupInfo']],
   [/NetworkAcl/, ['networkAclSet']],
@@ -51,18 +51,18 @@ export class NetworkMirror {
     this.#natGateways = natGateways;
   }
 
-  /** Follows a call that may have changed the network. */
+  /** Updates the network after a call that may have changed it. */
   async follow(action: string): Promise<void> {
     if (UNRELATED.test(action)) return;
     await this.apply(CHANGED.find(([calls]) => calls.test(action))?.[1]);
   }
 
-  /** Reads what may have changed and has the network follow. */
+  /** Reloads the given resource sets and applies the resulting model to the network. */
   async apply(changed: readonly Source[] = ALL): Promise<void> {
     const machines = this.#instances().filter(({ isHollow, state }) => !isHollow && state !== 'terminated');
     const ids = machines.map(({ id }, at) => [`InstanceId.${at + 1}`, id] as const);
     const read = async (source: Source): Promise<void> => {
-      // Unasked, the emulator tells of the first hundred instances that there ever were.
+      // Without ids, the emulator returns only the first 100 instances ever launched.
       const only = source === 'reservationSet' ? ids : undefined;
       const found =
         only?.length === 0 ? {} : await this.#emulator.ec2(SOURCES[source], Object.fromEntries(only ?? []));

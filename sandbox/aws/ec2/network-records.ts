@@ -1,4 +1,4 @@
-/** Reads the emulator's records as a model of the network. Pure. */
+/** Pure functions that convert the emulator's EC2 records into a network model. */
 import type {
   InterfaceModel,
   NatGatewayModel,
@@ -12,7 +12,7 @@ import type {
 } from '../../network/model.ts';
 import { itemsOf, need, textOf, type XmlObject } from '../proxy/xml.ts';
 
-/** Where the model comes from: reads and the sets in their answers. */
+/** The model's inputs: each response field and the Describe call that returns it. */
 export const SOURCES = {
   vpcSet: 'DescribeVpcs',
   internetGatewaySet: 'DescribeInternetGateways',
@@ -27,19 +27,19 @@ export const SOURCES = {
 
 export type Source = keyof typeof SOURCES;
 
-/** What was read last from each source. */
+/** The latest response from each source. */
 export type NetworkRecords = Partial<Record<Source, XmlObject[]>>;
 
 export interface NatState {
-  /** Its address in the subnet; the emulator's own lies anywhere. */
+  /** Address in the gateway's subnet. The emulator's own choice may be outside it. */
   readonly privateIp: string;
   readonly state: string;
 }
 
-/** Public address that came with the launch of an instance. */
+/** Returns the public address that an instance was assigned at launch. */
 export type PublicIpOf = (instanceId: string) => string | undefined;
 
-/** What has an interface and is no instance, by the id of that. */
+/** Interface owners that are not instances (load balancers and non-EC2 hosts), by interface id. */
 export type Guests = Map<string, Pick<InterfaceModel, 'instanceId' | 'publicIp' | 'outside' | 'isOpen'>>;
 
 export function modelOf(
@@ -138,8 +138,6 @@ function natModel(nat: XmlObject, states: (id: string) => NatState | undefined):
   return [{ id, subnetId: need(nat, 'subnetId'), privateIp, publicIp, available: state === 'available' }];
 }
 
-// Reads the emulator's route tables as a part of the model of the network. Pure.
-
 function routeTableModel(table: XmlObject): RouteTableModel {
   const routes = itemsOf(table, 'routeSet').flatMap((route): RouteModel[] => {
     const destination = textOf(route, 'destinationCidrBlock');
@@ -159,8 +157,6 @@ function routeTarget(route: XmlObject): RouteModel['target'] | undefined {
   const id = textOf(route, 'networkInterfaceId');
   return id === undefined ? { kind: 'blackhole' } : { kind: 'interface', id };
 }
-
-// Reads the emulator's records of security groups and network ACLs. Pure.
 
 function securityGroupModel(group: XmlObject): SecurityGroupModel {
   const rules = (name: string): SecurityRuleModel[] =>
@@ -195,7 +191,7 @@ function ruleModels(permission: XmlObject): SecurityRuleModel[] {
   return peers.map((peer) => ({ protocol, ...ports, peer }));
 }
 
-/** What a subnet has of the network ACL that somebody has given it. */
+/** The rules of the subnet's network ACL, unless it uses the default ACL. */
 function aclOf(subnetId: string, acls: readonly XmlObject[]): Pick<SubnetModel, 'acl'> {
   const own = acls.find((acl) => itemsOf(acl, 'associationSet').some((one) => one['subnetId'] === subnetId));
   if (own === undefined || own['default'] === 'true') return {};

@@ -1,9 +1,12 @@
-/** Images and snapshots as calls ask for them. */
+/** Builds and looks up image and snapshot records for EC2 calls. */
 import { AwsError, tagSpecification, type Call } from '../proxy/call.ts';
 import type { World } from '../proxy/world.ts';
 import { newId, ROOT_DEVICE, type StoredImage, type StoredSnapshot } from './images.ts';
 
-/** The name asked for. https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateImage.html: Name */
+/**
+ * Returns the call's `Name` after checking that it is valid and unused.
+ * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateImage.html
+ */
 export function freeName(world: World, call: Call): string {
   const name = call.params.get('Name') ?? '';
   if (!/^[\w()[\] ./\-'@]{3,128}$/.test(name)) {
@@ -32,7 +35,7 @@ export function ownImage(world: World, id: string): StoredImage {
 
 type SnapshotFacts = Pick<StoredSnapshot, 'layers' | 'encrypted' | 'volumeId' | 'description' | 'kmsKeyId'>;
 
-/** A snapshot that begins now, with the call's tags for snapshots. */
+/** Stores a new pending snapshot, tagged from the call's TagSpecification. */
 export function newSnapshot(world: World, call: Call, facts: SnapshotFacts): StoredSnapshot {
   const now = Date.now();
   const snapshot = {

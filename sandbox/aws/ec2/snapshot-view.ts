@@ -1,5 +1,5 @@
 /**
- * How snapshots are described.
+ * Implements DescribeSnapshots.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeSnapshots.html
  */
 import { AwsError, filtersOf, listOf, type Answer, type Call } from '../proxy/call.ts';
@@ -23,7 +23,7 @@ export function describeSnapshots(world: World, call: Call): Answer {
     (snapshot) =>
       (ids.length === 0 || ids.includes(snapshot.id)) &&
       ownedBy(world, snapshot.ownerId, owners) &&
-      filters.every((filter) => holds(filter, snapshotFacts(snapshot), snapshot.tags)),
+      filters.every((filter) => holds(filter, filterAttributes(snapshot), snapshot.tags)),
   );
   return page(
     call,
@@ -32,7 +32,7 @@ export function describeSnapshots(world: World, call: Call): Answer {
   );
 }
 
-function snapshotFacts(snapshot: StoredSnapshot): Readonly<Record<string, string>> {
+function filterAttributes(snapshot: StoredSnapshot): Readonly<Record<string, string>> {
   return {
     'snapshot-id': snapshot.id,
     'volume-id': snapshot.volumeId,

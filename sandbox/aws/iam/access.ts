@@ -1,4 +1,4 @@
-/** What a role's session may do: its policies as the emulator's IAM keeps them, evaluated for each call. */
+/** Authorizes calls by evaluating the caller's IAM policies (stored in the emulator) and role trust policies. */
 import { balancerTags } from '../proxy/balancer-inventory.ts';
 import { AwsError, type Call, type Identity } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
@@ -13,7 +13,7 @@ import { itemsOf, textOf } from '../proxy/xml.ts';
 type Role = Extract<Identity, { readonly kind: 'role' }>;
 
 export interface AccessParts extends Account {
-  /** How long a role may still do what it might before its policies were changed, and no more. */
+  /** IAM propagation delay: how long a role's old policies stay in effect after a change. */
   readonly unseenMs: number;
   readonly read: World['read'];
 }
@@ -26,7 +26,7 @@ export class Access {
     this.#parts = parts;
   }
 
-  /** Roles' policies are read anew after anything in IAM changed, at once or when that is seen. */
+  /** Runs an IAM mutation and invalidates the policy cache after the propagation delay. */
   async change<T>(roleName: string | null, work: () => Promise<T>): Promise<T> {
     const { unseenMs } = this.#parts;
     if (unseenMs > 0 && roleName !== null) await this.#policiesOf(roleName);
@@ -38,20 +38,20 @@ export class Access {
     }
   }
 
-  /** @throws {AwsError} where the caller's policies do not allow the call */
+  /** @throws {AwsError} if the caller's policies do not allow the call */
   async authorise(call: Call): Promise<void> {
     const { identity, service } = call;
     if (service === 'sts' && call.action === 'AssumeRole') return this.#authoriseAssumeRole(call);
     if (identity.kind === 'admin' || (service === 'sts' && call.action === 'GetCallerIdentity')) return;
-    const needs = await needsOf(call, this.#parts);
+    const permissions = await needsOf(call, this.#parts);
     const tagsMatter = JSON.stringify(await this.#policiesOf(identity.roleName)).includes('ResourceTag/');
-    for (const need of needs) {
-      const tags = tagsMatter ? await resourceTags(this.#parts, need) : {};
-      await this.require(service, identity, [{ ...need, context: { ...need.context, ...tags } }]);
+    for (const permission of permissions) {
+      const tags = tagsMatter ? await resourceTags(this.#parts, permission) : {};
+      await this.require(service, identity, [{ ...permission, context: { ...permission.context, ...tags } }]);
     }
   }
 
-  /** A trust policy that names the caller is enough; one that names the account leaves it to the caller's own policies. */
+  /** A trust policy that names the caller is sufficient. One that names the account defers to the caller's policies. */
   async #authoriseAssumeRole({ identity, params }: Call): Promise<void> {
     const { emulator, accountId } = this.#parts;
     const resource = params.get('RoleArn') ?? '';
@@ -64,38 +64,38 @@ export class Access {
     throw new AwsError('AccessDenied', message, 403);
   }
 
-  /** @throws {AwsError} unless every need is allowed */
+  /** @throws {AwsError} unless every permission is allowed */
   async require(
     service: string,
     identity: Identity,
-    needs: readonly Need[],
+    permissions: readonly Need[],
     context: Context = {},
   ): Promise<void> {
-    for (const need of needs) {
-      const verdict = await this.verdict(identity, need, context);
-      if (verdict !== 'allowed') throw refusal(service, identity, need, verdict);
+    for (const permission of permissions) {
+      const verdict = await this.verdict(identity, permission, context);
+      if (verdict !== 'allowed') throw accessDeniedError(service, identity, permission, verdict);
     }
   }
 
-  /** Of a request that is made here and now. */
-  verdict(identity: Identity, need: Need, context: Context = {}): Promise<Verdict> {
+  /** Evaluates a real request, adding the region and transport condition keys. */
+  verdict(identity: Identity, permission: Need, context: Context = {}): Promise<Verdict> {
     const request = { 'aws:RequestedRegion': this.#parts.region, 'aws:SecureTransport': 'false' };
-    return this.simulate(identity, need, { ...request, ...context });
+    return this.simulate(identity, permission, { ...request, ...context });
   }
 
-  /** Of one that says itself what its context is. */
-  async simulate(identity: Identity, need: Need, context: Context): Promise<Verdict> {
+  /** Evaluates a request whose condition keys the caller supplies. */
+  async simulate(identity: Identity, permission: Need, context: Context): Promise<Verdict> {
     if (identity.kind === 'admin') return 'allowed';
     const policies = await this.#policiesOf(identity.roleName);
     const caller = callerContext(identity, policies.arn, this.#parts.accountId);
-    return verdictOf(policies, { ...need, context: { ...caller, ...context, ...need.context } });
+    return verdictOf(policies, { ...permission, context: { ...caller, ...context, ...permission.context } });
   }
 
   #policiesOf(roleName: string): Promise<RolePolicies> {
     const known = this.#policies.get(roleName);
     if (known !== undefined) return known;
     const read = readRolePolicies(this.#parts.emulator, roleName).catch((error: unknown) => {
-      // A session outlives its role, and may then do nothing.
+      // A session can outlive its role. It then has no permissions.
       if (error instanceof AwsError && error.code === 'NoSuchEntity') return { arn: '', own: [] };
       this.#policies.delete(roleName);
       throw error;
@@ -114,12 +114,17 @@ const callerContext = ({ userId }: Role, arn: string, accountId: string): Contex
   'aws:CurrentTime': new Date().toISOString(),
 });
 
-function refusal(service: string, identity: Identity, need: Need, verdict: Verdict): AwsError {
+function accessDeniedError(
+  service: string,
+  identity: Identity,
+  permission: Need,
+  verdict: Verdict,
+): AwsError {
   const why =
     verdict === 'denied'
       ? 'with an explicit deny in an identity-based policy'
-      : `because no identity-based policy allows the ${need.action} action`;
-  const message = `User: ${identity.arn} is not authorized to perform: ${need.action} on resource: ${need.resource} ${why}`;
+      : `because no identity-based policy allows the ${permission.action} action`;
+  const message = `User: ${identity.arn} is not authorized to perform: ${permission.action} on resource: ${permission.resource} ${why}`;
   if (service === 'ec2') {
     return new AwsError(
       'UnauthorizedOperation',
@@ -131,10 +136,9 @@ function refusal(service: string, identity: Identity, need: Need, verdict: Verdi
   return new AwsError('AccessDenied', message, 403);
 }
 
-// Tags of what a call names, as conditions of policies see them.
-
 /**
- * EC2 authorises before it looks for the resource. One that does not exist has no tags, so a policy that requires a tag refuses it.
+ * Returns a resource's tags as condition keys. EC2 authorizes a call before it looks up the resource. A missing resource
+ * has no tags, so a policy that requires a tag denies the call.
  * https://github.com/aws/karpenter-provider-aws/issues/2100
  */
 async function resourceTags(
@@ -150,7 +154,7 @@ async function resourceTags(
   if (kind === undefined) return {};
   const found = await read('DescribeTags', { 'Filter.1.Name': 'resource-id', 'Filter.1.Value.1': id });
   const tags = itemsOf(found, 'tagSet');
-  // The emulator keeps the tags of what was deleted. Calls that create something report a missing resource themselves.
+  // The emulator keeps the tags of deleted resources. Create calls report a missing resource themselves.
   const creates = /^ec2:(Run|Create(?!Tags))/.test(action);
   if (tags.length > 0 && !creates && !(await exists(read, kind, id))) return {};
   return Object.fromEntries(
@@ -175,16 +179,15 @@ async function exists(read: World['read'], { describe, idField }: Kind, id: stri
   }
 }
 
-/*
- * What a role's trust policy says about a caller of AssumeRole. A role does not trust itself unless its policy says so.
- * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_principal.html
- */
-
 interface TrustStatement extends PolicyStatement {
   readonly Principal?: '*' | { readonly AWS?: string | readonly string[] };
 }
 
-/** Whether the role's trust policy allows one of these principals. A role that does not exist trusts none. */
+/**
+ * Whether the role's trust policy allows one of these principals. False if the role does not exist.
+ * A role does not trust itself unless its policy names it.
+ * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_principal.html
+ */
 async function trusts(emulator: Emulator, roleArn: string, principals: readonly string[]): Promise<boolean> {
   const RoleName = roleArn.split('/').at(-1) ?? '';
   const role = await emulator.ask('iam', 'GetRole', { RoleName }).catch(() => ({}));

@@ -1,5 +1,5 @@
 /**
- * Who calls: the sandbox's administrator, or a session of a role. Every request's signature is checked.
+ * Authenticates callers (the sandbox administrator or a role session) by verifying each request's signature.
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_identifiers.html#identifiers-unique-ids
  */
 import { randomBytes } from 'node:crypto';
@@ -20,10 +20,10 @@ interface Key {
   readonly expiration?: Date;
 }
 
-/** Clocks may differ by this much. */
+/** Maximum clock skew between client and server. */
 const SKEW_MS = 15 * 60_000;
 
-/** Whose keys the sandbox's context has. */
+/** ARN of the IAM user whose keys are in the sandbox's context. */
 export const adminArn = (accountId: string): string => `arn:aws:iam::${accountId}:user/sandbox-admin`;
 
 export class Identities {
@@ -36,7 +36,7 @@ export class Identities {
     this.#keys.set(admin.accessKeyId, { secret: admin.secretAccessKey, identity });
   }
 
-  /** Credentials of a role for some seconds, as the metadata service or AssumeRole hands them out. */
+  /** Issues temporary role credentials, for the metadata service and AssumeRole. */
   openSession(role: { name: string; id: string }, sessionName: string, seconds: number): SessionCredentials {
     const credentials = {
       accessKeyId: `ASIA${base32(16)}`,
@@ -56,7 +56,7 @@ export class Identities {
     return credentials;
   }
 
-  /** @throws {AwsError} where key, token, time or signature is not right */
+  /** @throws {AwsError} if the access key, token, timestamp or signature is invalid */
   verify(claim: SignatureClaim, request: SignableRequest): Identity {
     const key = this.#keys.get(claim.accessKeyId);
     if (key === undefined) throw unknownKey(claim.service);
@@ -64,7 +64,7 @@ export class Identities {
       const code = claim.service === 's3' ? 'InvalidToken' : 'InvalidClientTokenId';
       throw new AwsError(code, 'The security token included in the request is invalid.', 403);
     }
-    refuseLate(claim, key.expiration);
+    rejectIfExpired(claim, key.expiration);
     if (signatureHolds(claim, request, key.secret)) return key.identity;
     const message = 'The request signature we calculated does not match the signature you provided.';
     throw new AwsError(
@@ -75,7 +75,7 @@ export class Identities {
   }
 }
 
-function refuseLate(claim: SignatureClaim, expiration: Date | undefined): void {
+function rejectIfExpired(claim: SignatureClaim, expiration: Date | undefined): void {
   const now = Date.now();
   if (expiration !== undefined && now > expiration.getTime()) {
     const code = claim.service === 'ec2' ? 'RequestExpired' : 'ExpiredToken';

@@ -1,4 +1,4 @@
-/** What policies are asked about. */
+/** Input types for IAM policy evaluation. */
 import type { Emulator } from '../proxy/emulator.ts';
 
 export type Context = Readonly<Record<string, string | readonly string[]>>;
@@ -6,7 +6,7 @@ export type Context = Readonly<Record<string, string | readonly string[]>>;
 export interface Need {
   readonly action: string;
   readonly resource: string;
-  /** Condition keys of this need alone. */
+  /** Condition keys that apply only to this permission. */
   readonly context?: Context;
 }
 

@@ -1,7 +1,6 @@
 /**
- * Evaluates IAM policies as
- * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic.html says for identity-based
- * policies of one account: an explicit deny wins, else an allow, else deny.
+ * Evaluates identity-based IAM policies within one account: an explicit deny wins, then an allow; the default is deny.
+ * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic.html
  */
 import ipaddr from 'ipaddr.js';
 
@@ -26,14 +25,14 @@ export interface AccessRequest {
   /** `s3:PutObject`. */
   readonly action: string;
   readonly resource: string;
-  /** Condition keys and policy variables; looked up without regard to case. */
+  /** Condition keys and policy variables. Keys are case-insensitive. */
   readonly context: Readonly<Record<string, string | readonly string[]>>;
 }
 
 export type Verdict = 'allowed' | 'denied' | 'not allowed';
 
 export function evaluate(policies: readonly PolicyDocument[], request: AccessRequest): Verdict {
-  const statements = policies.flatMap((policy) => many(policy.Statement));
+  const statements = policies.flatMap((policy) => toArray(policy.Statement));
   const matching = statements.filter((statement) => matches(statement, request));
   if (matching.some((statement) => statement.Effect === 'Deny')) return 'denied';
   return matching.some((statement) => statement.Effect === 'Allow') ? 'allowed' : 'not allowed';
@@ -46,14 +45,18 @@ function matches(statement: PolicyStatement, request: AccessRequest): boolean {
     const literal = substitute(pattern, request.context);
     return literal !== undefined && like(literal, request.resource);
   };
-  if (Action !== undefined ? !many(Action).some(isAction) : many(NotAction ?? '*').some(isAction))
+  if (Action !== undefined ? !toArray(Action).some(isAction) : toArray(NotAction ?? '*').some(isAction))
     return false;
-  if (Resource !== undefined ? !many(Resource).some(isResource) : many(NotResource ?? '*').some(isResource)) {
+  if (
+    Resource !== undefined
+      ? !toArray(Resource).some(isResource)
+      : toArray(NotResource ?? '*').some(isResource)
+  ) {
     return false;
   }
   return Object.entries(Condition ?? {}).every(([operator, block]) =>
     Object.entries(block).every(([key, expected]) =>
-      conditionHolds(operator, key, many(expected).map(String), request),
+      conditionHolds(operator, key, toArray(expected).map(String), request),
     ),
   );
 }
@@ -75,12 +78,12 @@ function conditionHolds(
   const compare = OPERATORS[name.replace('NotIpAddress', 'IpAddress').replace('Not', '')];
   if (compare === undefined) return false;
   const holds = (value: string): boolean => expected.some((each) => compare(each, value)) !== negated;
-  return set?.[1] === 'ForAllValues' ? many(actual).every(holds) : many(actual).some(holds);
+  return set?.[1] === 'ForAllValues' ? toArray(actual).every(holds) : toArray(actual).some(holds);
 }
 
 type Compare = (expected: string, actual: string) => boolean;
 
-/** Negated operators (`StringNotEquals`) are their counterparts turned round. An unknown one never holds. */
+/** Negated operators such as `StringNotEquals` invert their entry here. An unknown operator never matches. */
 const OPERATORS: Readonly<Record<string, Compare>> = {
   StringEquals: (expected, actual) => unescaped(expected) === actual,
   StringEqualsIgnoreCase: (expected, actual) => unescaped(expected).toLowerCase() === actual.toLowerCase(),
@@ -106,12 +109,12 @@ function inRange(range: string, address: string): boolean {
   return network.kind() === parsed.kind() && parsed.match(network, bits);
 }
 
-/** Stands for a substituted character that would otherwise be a wildcard. */
+/** Placeholders for `*` and `?` in substituted values, where they must not be treated as wildcards. */
 const LITERAL = { '*': '\u0001', '?': '\u0002' } as const;
 const unescaped = (text: string): string => text.replaceAll(LITERAL['*'], '*').replaceAll(LITERAL['?'], '?');
 
 /**
- * Puts policy variables in; what they hold is no pattern. A variable without a value matches nothing.
+ * Substitutes policy variables as literal text. Returns undefined, which matches nothing, if a variable has no value.
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_variables.html
  */
 function substitute(text: string, context: AccessRequest['context']): string | undefined {
@@ -131,7 +134,7 @@ function lookUp(context: AccessRequest['context'], key: string): string | readon
   return name === undefined ? undefined : context[name];
 }
 
-/** `*` is any text, `?` any character. */
+/** Wildcard match: `*` matches any text and `?` any one character. */
 function like(pattern: string, value: string): boolean {
   const source = pattern
     .replaceAll(/[\\^$+.()|[\]{}]/g, String.raw`\$&`)
@@ -143,4 +146,4 @@ function like(pattern: string, value: string): boolean {
 const unescapedForMatch = (source: string): string =>
   source.replaceAll(LITERAL['*'], String.raw`\*`).replaceAll(LITERAL['?'], String.raw`\?`);
 
-const many = <T>(value: OneOrMany<T>): readonly T[] => (Array.isArray(value) ? value : [value as T]);
+const toArray = <T>(value: OneOrMany<T>): readonly T[] => (Array.isArray(value) ? value : [value as T]);

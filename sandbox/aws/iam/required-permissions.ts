@@ -1,5 +1,5 @@
 /**
- * What a call needs to be allowed, in the words of policies.
+ * Maps an API call to the IAM actions, resources and condition keys that it requires.
  * https://docs.aws.amazon.com/service-authorization/latest/reference/
  */
 import { structuresOf, type Call } from '../proxy/call.ts';
@@ -8,14 +8,14 @@ import { kindOfId, KINDS } from '../proxy/kinds.ts';
 import type { Account, Context, Need } from './permission.ts';
 import { itemsOf, objectOf, textOf } from '../proxy/xml.ts';
 
-/** Everything that must be allowed for the call to go on. */
+/** Returns all permissions that the call requires. */
 export async function needsOf(call: Call, account: Account): Promise<Need[]> {
-  if (call.service === 'ec2') return ec2Needs(call, account);
-  if (call.service === 'iam') return iamNeeds(call, account);
-  if (call.service === 'kms') return kmsNeeds(call, account);
+  if (call.service === 'ec2') return ec2Permissions(call, account);
+  if (call.service === 'iam') return iamPermissions(call, account);
+  if (call.service === 'kms') return kmsPermissions(call, account);
   const action = `${call.service}:${call.action}`;
   if (call.service === 'elasticloadbalancing')
-    return [...balancingNeeds(call, account), ...dependentNeeds(call, account)];
+    return [...elbPermissions(call, account), ...dependentPermissions(call, account)];
   if (call.service !== 'route53') return [{ action, resource: call.params.get('RoleArn') ?? '*' }];
   const [, type, id] = /\/(hostedzone|change|healthcheck)\/([^/]+)/.exec(call.path) ?? [];
   return [{ action, resource: type === undefined ? '*' : `arn:aws:route53:::${type}/${id}` }];
@@ -35,27 +35,30 @@ const DESCRIBED: Readonly<Record<string, readonly string[]>> = {
   RegisterTargets: ['Instances', 'InternetGateways', 'Subnets', 'Vpcs'],
 };
 
-/** What Elastic Load Balancing calls as the caller. Each load balancer is treated as the account's first. */
-function dependentNeeds({ action, params }: Call, { region, accountId }: Account): Need[] {
-  const needs: Need[] = (DESCRIBED[action] ?? []).map((what) => ({
+/** Calls that ELB issues with the caller's permissions. Each load balancer is treated as the account's first. */
+function dependentPermissions({ action, params }: Call, { region, accountId }: Account): Need[] {
+  const permissions: Need[] = (DESCRIBED[action] ?? []).map((what) => ({
     action: `ec2:Describe${what}`,
     resource: '*',
   }));
-  if (action !== 'CreateLoadBalancer') return needs;
+  if (action !== 'CreateLoadBalancer') return permissions;
   const role = 'aws-service-role/elasticloadbalancing.amazonaws.com/AWSServiceRoleForElasticLoadBalancing';
-  needs.push({ action: 'iam:CreateServiceLinkedRole', resource: `arn:aws:iam::${accountId}:role/${role}` });
+  permissions.push({
+    action: 'iam:CreateServiceLinkedRole',
+    resource: `arn:aws:iam::${accountId}:role/${role}`,
+  });
   // Only some accounts require it: https://github.com/kubernetes-sigs/aws-load-balancer-controller/issues/3917
   if (params.has('SecurityGroups.member.1'))
-    needs.push({
+    permissions.push({
       action: 'ec2:GetSecurityGroupsForVpc',
       resource: `arn:aws:ec2:${region}:${accountId}:vpc/*`,
     });
-  return needs;
+  return permissions;
 }
 
-/** Who tags what is made needs leave for both. */
-function balancingNeeds(call: Call, account: Account): Need[] {
-  const [resource, context] = [balancedBy(call, account), tagContext(call.params)];
+/** Tagging on creation requires `AddTags` as well as the create action. */
+function elbPermissions(call: Call, account: Account): Need[] {
+  const [resource, context] = [elbResourceArn(call, account), tagContext(call.params)];
   const own = { action: `elasticloadbalancing:${call.action}`, resource, context };
   if (!call.action.startsWith('Create') || !('aws:TagKeys' in context)) return [own];
   const creating = { ...context, 'elasticloadbalancing:CreateAction': call.action };
@@ -63,7 +66,7 @@ function balancingNeeds(call: Call, account: Account): Need[] {
 }
 
 /** https://docs.aws.amazon.com/service-authorization/latest/reference/list_awselasticloadbalancingv2.html */
-function balancedBy({ action, params }: Call, { region, accountId }: Account): string {
+function elbResourceArn({ action, params }: Call, { region, accountId }: Account): string {
   if (action.startsWith('Describe')) return '*';
   const type = action === 'CreateTargetGroup' ? 'targetgroup' : 'loadbalancer/net';
   const named = [...params.values()].find((value) => value.startsWith('arn:aws:elasticloadbalancing:'));
@@ -71,36 +74,36 @@ function balancedBy({ action, params }: Call, { region, accountId }: Account): s
 }
 
 /*
- * What calls of EC2 need: the action on all that they name and make, and tags of their own on what they tag at creation.
+ * EC2 requires the action on every resource that a call references or creates, plus `CreateTags` to tag on creation.
  * https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazonec2.html
  */
 
-/** Types of what a call touches beside what it names by id; `CreateVpc` and its like say theirs themselves. */
+/** Resource types that a call affects without naming an id. For `CreateVpc` and similar, the action implies the type. */
 const TOUCHED: Readonly<Record<string, readonly string[]>> = {
   RunInstances: ['instance', 'network-interface', 'volume'],
   AllocateAddress: ['elastic-ip'],
-  // Their association names it.
+  // These calls identify the resource by its association id.
   DisassociateAddress: ['elastic-ip'],
   DisassociateRouteTable: ['route-table'],
   CreateImage: ['image', 'snapshot'],
   CreateNatGateway: ['natgateway'],
 };
 
-async function ec2Needs(call: Call, account: Account): Promise<Need[]> {
+async function ec2Permissions(call: Call, account: Account): Promise<Need[]> {
   const action = `ec2:${call.action}`;
   if (/^(Describe|GetEbs)/.test(call.action)) return [{ action, resource: '*' }];
   const named = [...call.params.values()].flatMap((value) => {
     const kind = kindOfId(value);
     return kind === undefined ? [] : arnOf(account, kind.resourceType, value);
   });
-  const made = touchedBy(call.action).map((type) => arnOf(account, type, '*'));
-  const resources = [...new Set([...named, ...made])];
+  const created = touchedBy(call.action).map((type) => arnOf(account, type, '*'));
+  const resources = [...new Set([...named, ...created])];
   const context = tagContext(call.params);
   return [
     ...(resources.length === 0 ? ['*'] : resources).map((resource) => ({ action, resource, context })),
-    ...tagged(call, account),
-    ...volumeKeyNeeds(call, account),
-    ...(call.action === 'RunInstances' ? await passedRole(call, account) : []),
+    ...tagOnCreatePermissions(call, account),
+    ...volumeKeyPermissions(call, account),
+    ...(call.action === 'RunInstances' ? await passRolePermissions(call, account) : []),
   ];
 }
 
@@ -108,7 +111,7 @@ async function ec2Needs(call: Call, account: Account): Promise<Need[]> {
  * EC2 uses a volume's KMS key as the caller. AWS accepts the call and fails the volume or instance seconds later; the sandbox
  * refuses the call. https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html
  */
-function volumeKeyNeeds({ params }: Call, { region, accountId }: Account): Need[] {
+function volumeKeyPermissions({ params }: Call, { region, accountId }: Account): Need[] {
   const actions = [
     'CreateGrant',
     'Decrypt',
@@ -134,12 +137,12 @@ function touchedBy(action: string): readonly string[] {
   );
 }
 
-/** Images and snapshots are named without an account. */
+/** Image and snapshot ARNs have no account id. */
 const arnOf = ({ region, accountId }: Account, type: string, id: string): string =>
   `arn:aws:ec2:${region}:${type === 'image' || type === 'snapshot' ? '' : accountId}:${type}/${id}`;
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/supported-iam-actions-tagging.html */
-function tagged(call: Call, account: Account): Need[] {
+function tagOnCreatePermissions(call: Call, account: Account): Need[] {
   return structuresOf(call.params, 'TagSpecification').map((specification) => ({
     action: 'ec2:CreateTags',
     resource: arnOf(account, specification.get('ResourceType') ?? '', '*'),
@@ -152,7 +155,7 @@ function tagged(call: Call, account: Account): Need[] {
 
 const tagContext = (params: URLSearchParams): Context => keysAndTags([...params]);
 
-/** From `…Tag.1.Key`, `…Tag.1.Value`, whatever stands before. */
+/** Builds the tag condition keys from parameters that end in `Tag.N.Key` and `Tag.N.Value`. */
 function keysAndTags(pairs: readonly (readonly [string, string])[]): Context {
   const values = new Map(pairs);
   const keys = pairs.filter(([name]) => /(^|\.)Tag(s\.member)?\.\d+\.Key$/.test(name));
@@ -165,11 +168,11 @@ function keysAndTags(pairs: readonly (readonly [string, string])[]): Context {
 }
 
 /** https://docs.aws.amazon.com/IAM/latest/UserGuide/id_roles_use_passrole.html */
-async function passedRole({ params }: Call, { emulator }: Account): Promise<Need[]> {
+async function passRolePermissions({ params }: Call, { emulator }: Account): Promise<Need[]> {
   const given = params.get('IamInstanceProfile.Name') ?? params.get('IamInstanceProfile.Arn');
   if (given === null) return [];
   const InstanceProfileName = given.split('/').at(-1) ?? '';
-  // One that is not there is refused by whoever launches.
+  // RunInstances reports a missing instance profile itself.
   const found = await emulator.ask('iam', 'GetInstanceProfile', { InstanceProfileName }).catch(() => ({}));
   return itemsOf(objectOf(found, 'InstanceProfile'), 'Roles').map((role) => ({
     action: 'iam:PassRole',
@@ -179,7 +182,7 @@ async function passedRole({ params }: Call, { emulator }: Account): Promise<Need
 }
 
 /*
- * What calls of IAM need.
+ * Permissions for IAM calls.
  * https://docs.aws.amazon.com/service-authorization/latest/reference/list_awsidentityandaccessmanagementiam.html
  */
 
@@ -189,7 +192,7 @@ const ENTITIES = [
   { parameter: 'UserName', noun: 'User', type: 'user' },
 ] as const;
 
-async function iamNeeds(call: Call, { accountId, emulator }: Account): Promise<Need[]> {
+async function iamPermissions(call: Call, { accountId, emulator }: Account): Promise<Need[]> {
   const { action: name, params } = call;
   const action = `iam:${name}`;
   const entity = ENTITIES.find(({ parameter }) => params.has(parameter));
@@ -197,23 +200,23 @@ async function iamNeeds(call: Call, { accountId, emulator }: Account): Promise<N
   const { parameter, noun, type } = entity;
   const id = params.get(parameter) ?? '';
   const known = name.startsWith('Create') ? undefined : await lookUp(emulator, noun, id);
-  // IAM knows no path of what is not there, and so denies it to whoever may only look below one.
+  // A missing entity has no path, so IAM denies the call if the caller's policy is restricted to a path.
   const path = params.get('Path') ?? '/';
   const resource = known?.arn ?? `arn:aws:iam::${accountId}:${type}${path}${id}`;
   const boundary = params.get('PermissionsBoundary') ?? known?.boundary;
   const context: Context = boundary === undefined ? {} : { 'iam:PermissionsBoundary': boundary };
-  const needs: Need[] = [{ action, resource, context }];
+  const permissions: Need[] = [{ action, resource, context }];
   if (structuresOf(params, 'Tags.member').length > 0 && name.startsWith('Create'))
-    needs.push({ action: `iam:Tag${noun}`, resource });
+    permissions.push({ action: `iam:Tag${noun}`, resource });
   if (name === 'AddRoleToInstanceProfile') {
     const role = await lookUp(emulator, 'Role', params.get('RoleName') ?? '');
     const passed = { 'iam:PassedToService': 'ec2.amazonaws.com' };
-    if (role !== undefined) needs.push({ action: 'iam:PassRole', resource: role.arn, context: passed });
+    if (role !== undefined) permissions.push({ action: 'iam:PassRole', resource: role.arn, context: passed });
   }
-  return needs;
+  return permissions;
 }
 
-/** What else a call may be about: a policy, or whatever lies below a path. */
+/** The resource of a call that names no role, user or instance profile: a policy, the simulated principal, or `*`. */
 function resourceIn(params: URLSearchParams, accountId: string): string {
   const policy = params.get('PolicyName');
   if (policy !== null) return `arn:aws:iam::${accountId}:policy${params.get('Path') ?? '/'}${policy}`;
@@ -233,7 +236,7 @@ async function lookUp(
 }
 
 /*
- * What calls of KMS need: the action on the key, whatever it is called by.
+ * KMS requires the action on the key, whether the call refers to it by id, ARN or alias.
  * https://docs.aws.amazon.com/service-authorization/latest/reference/list_awskeymanagementservice.html
  */
 
@@ -250,10 +253,10 @@ interface Alias {
   readonly TargetKeyId?: string;
 }
 
-/** What the emulator seals begins with the id of its key. */
+/** The emulator's ciphertext starts with the key id, which has this length. */
 const ID_LENGTH = 36;
 
-async function kmsNeeds(call: Call, { region, accountId, emulator }: Account): Promise<Need[]> {
+async function kmsPermissions(call: Call, { region, accountId, emulator }: Account): Promise<Need[]> {
   const action = `kms:${call.action}`;
   const input = JSON.parse(call.body.toString() || '{}') as Input;
   const arn = (path: string): string => `arn:aws:kms:${region}:${accountId}:${path}`;
@@ -262,9 +265,12 @@ async function kmsNeeds(call: Call, { region, accountId, emulator }: Account): P
     return [{ action, resource: '*' }, ...((input.Tags ?? []).length === 0 ? [] : [tagging])];
   }
   const { Aliases } = await emulator.askKms<{ readonly Aliases: readonly Alias[] }>('ListAliases');
-  const sealed = Buffer.from(input.CiphertextBlob ?? '', 'base64').toString('latin1', 0, ID_LENGTH);
-  const given = (input.KeyId ?? input.TargetKeyId ?? sealed).replace(/^arn:.*?:(?:key\/)?(?=[^:]*$)/, '');
-  // KMS finds the key before it asks whether the caller may use it.
+  const ciphertextKeyId = Buffer.from(input.CiphertextBlob ?? '', 'base64').toString('latin1', 0, ID_LENGTH);
+  const given = (input.KeyId ?? input.TargetKeyId ?? ciphertextKeyId).replace(
+    /^arn:.*?:(?:key\/)?(?=[^:]*$)/,
+    '',
+  );
+  // KMS resolves the key before it authorizes the call.
   if (given.startsWith('alias/') && Aliases.every(({ AliasName }) => AliasName !== given)) return [];
   const id = Aliases.find(({ AliasName }) => AliasName === given)?.TargetKeyId ?? given;
   const aliases = Aliases.filter(({ TargetKeyId }) => TargetKeyId === id).map(({ AliasName }) => AliasName);

@@ -1,4 +1,4 @@
-/** What a role may do, as the emulator's IAM keeps it. */
+/** Reads a role's policies and permissions boundary from the emulator. */
 import { AwsError } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
 import { isObject, itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
@@ -7,7 +7,7 @@ import { evaluate, type AccessRequest, type PolicyDocument, type Verdict } from 
 export interface RolePolicies {
   readonly arn: string;
   readonly own: readonly PolicyDocument[];
-  /** What it may at most, whatever its own policies say. */
+  /** The permissions boundary, which caps what the role's policies can allow. */
   readonly boundary?: PolicyDocument;
 }
 
@@ -17,7 +17,7 @@ export function verdictOf({ own, boundary }: RolePolicies, request: AccessReques
   return verdict !== 'allowed' || boundary === undefined ? verdict : evaluate([boundary], request);
 }
 
-/** @throws {AwsError} `NoSuchEntity` where there is no such role */
+/** @throws {AwsError} `NoSuchEntity` if the role does not exist */
 export async function readRolePolicies(emulator: Emulator, RoleName: string): Promise<RolePolicies> {
   const role = await emulator.ask('iam', 'GetRole', { RoleName });
   const boundary = textOf(role, 'Role', 'PermissionsBoundary', 'PermissionsBoundaryArn');
@@ -29,14 +29,20 @@ export async function readRolePolicies(emulator: Emulator, RoleName: string): Pr
         textOf(await emulator.ask('iam', 'GetRolePolicy', { RoleName, PolicyName }), 'PolicyDocument'),
       ),
     ),
-    ...itemsOf(attached, 'AttachedPolicies').map(({ PolicyArn }) => managed(emulator, String(PolicyArn))),
+    ...itemsOf(attached, 'AttachedPolicies').map(({ PolicyArn }) =>
+      readManagedPolicy(emulator, String(PolicyArn)),
+    ),
   ]);
   const arn = textOf(role, 'Role', 'Arn') ?? '';
-  return { arn, own, ...(boundary === undefined ? {} : { boundary: await managed(emulator, boundary) }) };
+  return {
+    arn,
+    own,
+    ...(boundary === undefined ? {} : { boundary: await readManagedPolicy(emulator, boundary) }),
+  };
 }
 
-/** One that was deleted allows nothing. */
-async function managed(emulator: Emulator, PolicyArn: string): Promise<PolicyDocument> {
+/** Reads a managed policy. A deleted policy allows nothing. */
+async function readManagedPolicy(emulator: Emulator, PolicyArn: string): Promise<PolicyDocument> {
   try {
     const policy = await emulator.ask('iam', 'GetPolicy', { PolicyArn });
     const VersionId = textOf(policy, 'Policy', 'DefaultVersionId') ?? 'v1';

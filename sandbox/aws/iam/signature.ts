@@ -1,5 +1,5 @@
 /**
- * AWS Signature Version 4, both ways: the front recomputes what a client sent, and signs anew what it passes on.
+ * AWS Signature Version 4. The proxy verifies client signatures and re-signs the requests that it forwards.
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_sigv-create-signed-request.html
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
@@ -7,7 +7,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 
 export const UNSIGNED_PAYLOAD = 'UNSIGNED-PAYLOAD';
 
-/** What a request says about its signature; from the Authorization header, or from the query of a presigned URL. */
+/** Signature fields from the Authorization header or from the query string of a presigned URL. */
 export interface SignatureClaim {
   readonly accessKeyId: string;
   readonly day: string;
@@ -17,14 +17,14 @@ export interface SignatureClaim {
   readonly signature: string;
   /** `20261121T135400Z`. */
   readonly time: string;
-  /** Seconds that a presigned URL is good for. */
+  /** Validity of a presigned URL, in seconds. */
   readonly expires?: number;
   readonly token?: string;
 }
 
 export interface SignableRequest {
   readonly method: string;
-  /** Path as on the wire. */
+  /** URL-encoded path, as sent. */
   readonly path: string;
   readonly query: URLSearchParams;
   readonly headers: IncomingHttpHeaders;
@@ -65,7 +65,7 @@ function claim(
   return typeof token === 'string' ? { ...read, token } : read;
 }
 
-/** The signature that `secret` makes of this request, in hexadecimal. */
+/** Computes the request's signature, in hexadecimal. */
 export function signatureOf(claim: SignatureClaim, request: SignableRequest, secret: string): string {
   const scope = `${claim.day}/${claim.region}/${claim.service}/aws4_request`;
   const canonical = canonicalRequest(claim, request);
@@ -98,7 +98,7 @@ function canonicalRequest(claim: SignatureClaim, request: SignableRequest): stri
 const headerValue = (value: string | string[] | undefined): string =>
   (Array.isArray(value) ? value.join(',') : (value ?? '')).trim().replaceAll(/ +/g, ' ');
 
-/** S3 signs the path encoded once, every other service encodes what is on the wire again. */
+/** S3 signs the path encoded once. All other services encode it twice. */
 function canonicalPath(path: string, service: string): string {
   const segments = path.split('/');
   if (service === 's3')
@@ -123,7 +123,7 @@ const hmac = (key: string | Buffer, text: string): Buffer => createHmac('sha256'
 /** `20261121T135400Z`. */
 export const amzTime = (date: Date): string => date.toISOString().replaceAll(/[-:]|\.\d{3}/g, '');
 
-/** The instant of an `x-amz-date`, or NaN. */
+/** Parses an `x-amz-date` into epoch milliseconds. Returns NaN if it is malformed. */
 export function instantOf(time: string): number {
   const match = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/.exec(time);
   if (match === null) return Number.NaN;

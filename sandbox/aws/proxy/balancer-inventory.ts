@@ -1,7 +1,7 @@
 import type { Emulator } from './emulator.ts';
 import { itemsOf, need } from './xml.ts';
 
-/** Load balancers and their target groups, which outlive them. */
+/** Lists load balancers and target groups. A target group can outlive its load balancer. */
 export async function listBalancers(emulator: Emulator) {
   const ask = (action: string) => emulator.ask('elasticloadbalancing', action);
   const found = [];

@@ -1,36 +1,38 @@
-/** What was called: the last calls in memory, all of them in a file. Never a secret; parameters where a test wants them. */
+/** Logs API calls: recent ones in memory, all of them in a file. Parameters are opt-in, and secrets are redacted. */
 import { createWriteStream, mkdirSync } from 'node:fs';
 import type { WriteStream } from 'node:fs';
 import { dirname } from 'node:path';
 
 export interface LoggedCall {
-  /** Rises by one for each call. */
+  /** Increases by one with each call. */
   readonly sequence: number;
   readonly at: string;
   readonly service: string;
   readonly action: string;
-  /** Of S3: bucket and key. */
+  /** Bucket and key. S3 calls only. */
   readonly path?: string;
   readonly ms: number;
-  /** 0 where the client got no answer. */
+  /** HTTP status, or 0 if the client got no response. */
   readonly status: number;
   readonly error?: string;
   /** ARN of the caller. */
   readonly identity?: string;
   readonly requestId: string;
-  /** Kind of the injected fault, if one struck. */
+  /** Kind of the injected fault, if any. */
   readonly fault?: string;
-  /** Of EC2, IAM and STS, without what is content; in tests. */
+  /** Redacted parameters of EC2, IAM and STS calls. Logged only in tests. */
   readonly parameters?: Readonly<Record<string, string>>;
 }
 
-const KEPT = 20_000;
+const MAX_CALLS_IN_MEMORY = 20_000;
 
-/** What is content and not a name. */
-const CONTENT = /UserData|Password|Token$/;
+/** Parameters whose values are redacted. */
+const SENSITIVE_PARAMETERS = /UserData|Password|Token$/;
 
 export const parametersOf = (params: URLSearchParams): Record<string, string> =>
-  Object.fromEntries([...params].map(([name, value]) => [name, CONTENT.test(name) ? 'hidden' : value]));
+  Object.fromEntries(
+    [...params].map(([name, value]) => [name, SENSITIVE_PARAMETERS.test(name) ? 'hidden' : value]),
+  );
 
 export class CallLog {
   readonly #calls: LoggedCall[] = [];
@@ -47,7 +49,7 @@ export class CallLog {
   add(call: Omit<LoggedCall, 'sequence'>): void {
     const logged = { sequence: ++this.#sequence, ...call };
     this.#calls.push(logged);
-    if (this.#calls.length > KEPT) this.#calls.splice(0, KEPT / 10);
+    if (this.#calls.length > MAX_CALLS_IN_MEMORY) this.#calls.splice(0, MAX_CALLS_IN_MEMORY / 10);
     this.#file.write(`${JSON.stringify(logged)}\n`);
   }
 

@@ -1,14 +1,14 @@
-/** One request to AWS as rules see it, and the answer to it. */
+/** Types and helpers for AWS requests and responses, as the proxy's rules see them. */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { XmlDocument, XmlObject } from './xml.ts';
 
-/** Who calls. */
+/** The authenticated caller. */
 export type Identity =
   | { readonly kind: 'admin'; readonly arn: string; readonly userId: string }
   | {
       readonly kind: 'role';
       readonly arn: string;
-      /** `<role id>:<session name>`; policies know it as `aws:userid`. */
+      /** `<role id>:<session name>`, the value of the `aws:userid` condition key. */
       readonly userId: string;
       readonly roleName: string;
       readonly sessionName: string;
@@ -24,7 +24,7 @@ export interface Call {
   readonly query: URLSearchParams;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
-  /** Parameters of the query protocol; rules may change them before the call goes on. */
+  /** Query protocol parameters. Rules may change them before the call is forwarded. */
   readonly params: URLSearchParams;
   readonly identity: Identity;
 }
@@ -32,13 +32,13 @@ export interface Call {
 export interface Answer {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
-  /** Of an XML answer; rules may edit it. */
+  /** The body of an XML response. Rules may edit it. */
   readonly document?: XmlDocument;
-  /** Of any other answer. */
+  /** The body of a non-XML response. */
   readonly body?: Buffer;
 }
 
-/** An answer that refuses. Thrown by rules and rendered as the service's protocol does. */
+/** An AWS error response. Rules throw it, and the proxy renders it in the service's protocol. */
 export class AwsError extends Error {
   readonly code: string;
   readonly status: number;
@@ -53,12 +53,12 @@ export class AwsError extends Error {
 export type Next = (call: Call) => Promise<Answer>;
 
 /**
- * Something AWS does and the emulator does not. It acts around the call: before `next` it may refuse, rewrite
- * or answer itself; after it, it may rewrite the answer and note the effect.
+ * Middleware that adds an AWS behaviour that the emulator lacks. Before calling `next`, a rule may reject, rewrite or
+ * handle the call. Afterwards, it may rewrite the response and update the proxy's state.
  */
 export interface Rule {
   readonly name: string;
-  /** `ec2:RunInstances`; a trailing `*` stands for anything. */
+  /** For example `ec2:RunInstances`. A trailing `*` is a wildcard. */
   readonly actions: readonly string[];
   apply(call: Call, next: Next): Promise<Answer>;
 }
@@ -70,7 +70,7 @@ export function applies(rule: Rule, call: Call): boolean {
   );
 }
 
-/** Reads look at things and never change them. */
+/** Whether the action is read-only. */
 export const isRead = (action: string): boolean =>
   /^(Describe|Get|List|Head|Search|Lookup|Simulate)/.test(action);
 
@@ -110,9 +110,10 @@ export function filtersOf(params: URLSearchParams): Filter[] {
   }));
 }
 
-/** Takes every parameter of this name (`Name`, `Name.1`, `Name.1.Key` …) away. */
+/** Deletes every parameter with this name (`Name`, `Name.1`, `Name.1.Key` …). */
 export function deleteParams(params: URLSearchParams, name: string): void {
-  for (const key of Array.from(params.keys())) if (key === name || key.startsWith(`${name}.`)) params.delete(key);
+  for (const key of Array.from(params.keys()))
+    if (key === name || key.startsWith(`${name}.`)) params.delete(key);
 }
 
 export function setFilters(params: URLSearchParams, filters: readonly Filter[]): void {
@@ -137,7 +138,7 @@ export function tagSpecification(params: URLSearchParams, resourceType: string):
 
 const EC2_NAMESPACE = 'http://ec2.amazonaws.com/doc/2016-11-15/';
 
-/** A successful answer of EC2's own form. */
+/** Builds a successful response in EC2's format. */
 export function ec2Answer(call: Call, fields: XmlObject): Answer {
   const document = {
     name: `${call.action}Response`,
@@ -146,7 +147,7 @@ export function ec2Answer(call: Call, fields: XmlObject): Answer {
   return { status: 200, headers: {}, document };
 }
 
-/** Of what is wrong with a request beside its permissions, EC2 says little before it is meant. @throws {AwsError} */
+/** Ends an authorized EC2 dry run. EC2 validates little else in a dry run. @throws {AwsError} `DryRunOperation` */
 export function endDryRun({ service, params }: Call): void {
   if (service !== 'ec2' || params.get('DryRun') !== 'true') return;
   const message = 'Request would have succeeded, but DryRun flag is set.';
@@ -155,7 +156,7 @@ export function endDryRun({ service, params }: Call): void {
 
 export const succeeded = (answer: Answer): boolean => answer.status < 300;
 
-/** EC2 patterns: `*` is any text, `?` any character. */
+/** EC2 wildcard match: `*` matches any text and `?` any one character. */
 export function matchesPattern(pattern: string, value: string): boolean {
   const source = pattern
     .replaceAll(/[\\^$+.()|[\]{}]/g, String.raw`\$&`)

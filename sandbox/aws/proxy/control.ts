@@ -1,4 +1,4 @@
-/** The front's own endpoint, `/_sandbox/…`: log of calls, inventory, faults, health. For the computer itself only. */
+/** The proxy's control API at `/_sandbox/…`: call log, inventory, faults and health. Only the host may call it. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { z, ZodError } from 'zod';
 import type { HollowDoor } from '../ec2/hollow.ts';
@@ -13,18 +13,18 @@ export interface ControlParts {
   readonly log: CallLog;
   readonly faults: Faults;
   readonly inventory: () => Promise<InventoryItem[]>;
-  /** Rejects with what is wrong. */
+  /** Rejects with the reason if the proxy is unhealthy. */
   readonly health: () => Promise<void>;
-  /** Domains that the root name server delegates, beside the environment's. */
+  /** Has the root name server delegate a domain in addition to the environment's. */
   readonly registerDomain: (domain: string) => Promise<void>;
-  /** The computer's address in the sandbox's network. */
+  /** The host's address in the sandbox network. */
   readonly computer: string;
-  /** Pulls the cable of an instance, or puts it back. */
+  /** Sets an instance's network link up or down. */
   readonly setLink: (instanceId: string, up: boolean) => Promise<void>;
   readonly bootHost: (host: z.output<typeof hostSchema>) => Promise<{ readonly id: string }>;
   readonly removeHosts: () => Promise<void>;
   readonly hollow: HollowDoor;
-  /** What the account may have. */
+  /** The account's service quotas. */
   readonly quotas: Quotas;
 }
 
@@ -91,10 +91,12 @@ export async function control(
     response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`);
   };
   const from = request.socket.remoteAddress?.replace(/^::ffff:/, '') ?? '';
-  if (!from.startsWith('127.') && from !== parts.computer) return reply(403, { error: `Not for ${from}` });
+  if (!from.startsWith('127.') && from !== parts.computer)
+    return reply(403, { error: `Requests from ${from} are not allowed` });
   const url = new URL(request.url ?? '/', 'http://sandbox');
   const handler = HANDLERS[`${request.method} ${url.pathname}`];
-  if (handler === undefined) return reply(404, { error: `No ${request.method} ${url.pathname}` });
+  if (handler === undefined)
+    return reply(404, { error: `Unknown endpoint: ${request.method} ${url.pathname}` });
   try {
     reply(200, await handler(parts, request, url));
   } catch (error) {

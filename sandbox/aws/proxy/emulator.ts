@@ -1,4 +1,4 @@
-/** The emulator behind the front: passes calls on, and asks it on the front's own behalf. */
+/** Client for the AWS emulator. Forwards client calls and sends the proxy's own. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Agent, request } from 'undici';
 import { AwsError } from './call.ts';
@@ -14,7 +14,7 @@ const VERSIONS: Readonly<Record<string, string>> = {
   sts: '2011-06-15',
 };
 
-/** Hop-by-hop, or said anew by the front. */
+/** Headers that are not forwarded: hop-by-hop headers and those that the proxy sets itself. */
 const DROPPED = new Set([
   'host',
   'connection',
@@ -28,7 +28,7 @@ export class Emulator {
   readonly #url: string;
   readonly #region: string;
   readonly #accountId: string;
-  // The emulator closes idle connections without a word, so that reuse would lose requests.
+  // No keep-alive: the emulator silently closes idle connections, so reusing them would lose requests.
   readonly #agent = new Agent({ pipelining: 0, connections: 8, headersTimeout: 60_000 });
 
   constructor(url: string, region: string, accountId: string) {
@@ -37,7 +37,7 @@ export class Emulator {
     this.#accountId = accountId;
   }
 
-  /** Passes a call on as it is. */
+  /** Forwards a call unchanged. */
   async forward(call: Call): Promise<Answer> {
     const headers: Record<string, string> = {};
     for (const [name, value] of Object.entries(call.headers)) {
@@ -48,7 +48,7 @@ export class Emulator {
     return this.#send(call.service, call.method, `${call.path}${query}`, headers, body);
   }
 
-  /** Asks with the query protocol; answers the fields of the document. @throws {AwsError} as the emulator refuses */
+  /** Sends a query protocol request and returns the response fields. @throws {AwsError} the emulator's error */
   async ask(
     service: string,
     action: string,
@@ -60,8 +60,8 @@ export class Emulator {
       ...params,
     }).toString();
     const headers = { 'content-type': 'application/x-www-form-urlencoded; charset=utf-8' };
-    const answer = await whenBack(() => this.#send(service, 'POST', '/', headers, body));
-    const fields = answer.document?.fields ?? {};
+    const response = await retryWhileUnreachable(() => this.#send(service, 'POST', '/', headers, body));
+    const fields = response.document?.fields ?? {};
     const result = fields[`${action}Result`];
     return typeof result === 'object' ? (result as XmlObject) : fields;
   }
@@ -70,7 +70,7 @@ export class Emulator {
     return this.ask('ec2', action, params);
   }
 
-  /** Of an API that speaks JSON, as KMS does. */
+  /** Sends a request to KMS, which uses the JSON protocol. */
   async askKms<T>(action: string, input: object = {}): Promise<T> {
     const headers = {
       'content-type': 'application/x-amz-json-1.1',
@@ -80,10 +80,10 @@ export class Emulator {
     return JSON.parse(String(body)) as T;
   }
 
-  /** Forgets everything. */
+  /** Deletes all of the emulator's state. */
   async reset(): Promise<void> {
-    await request(`${this.#url}/moto-api/reset`, { method: 'POST', dispatcher: this.#agent }).then((answer) =>
-      answer.body.dump(),
+    await request(`${this.#url}/moto-api/reset`, { method: 'POST', dispatcher: this.#agent }).then(
+      (response) => response.body.dump(),
     );
   }
 
@@ -99,25 +99,29 @@ export class Emulator {
     body: string | Buffer,
   ): Promise<Answer> {
     const scope = `20260101/${this.#region}/${service}/aws4_request`;
-    // The emulator checks no signature; it takes service and region from here.
+    // The emulator does not verify signatures, but reads the service and region from this header.
     const authorization = `AWS4-HMAC-SHA256 Credential=front/${scope}, SignedHeaders=host, Signature=0`;
-    const answer = await request(`${this.#url}${path}`, {
+    const response = await request(`${this.#url}${path}`, {
       method: method as 'POST',
       headers: { ...headers, authorization, 'x-moto-account-id': this.#accountId },
       body: method === 'GET' || method === 'HEAD' ? null : body,
       dispatcher: this.#agent,
       reset: true,
     });
-    return readAnswer(answer.statusCode, answer.headers, Buffer.from(await answer.body.arrayBuffer()));
+    return parseResponse(
+      response.statusCode,
+      response.headers,
+      Buffer.from(await response.body.arrayBuffer()),
+    );
   }
 }
 
-/** So long the emulator may be away before the front gives up what it has begun. */
-const AWAY_MS = 60_000;
+/** How long the proxy retries its own requests while the emulator is unreachable. */
+const RETRY_TIMEOUT_MS = 60_000;
 
-/** Nobody else would ask again: an instance whose end is not written down would be on its way out for ever. */
-async function whenBack(send: () => Promise<Answer>): Promise<Answer> {
-  for (const end = Date.now() + AWAY_MS; ; await sleep(200)) {
+/** No client retries the proxy's own requests. Losing one could leave an instance in `shutting-down` forever. */
+async function retryWhileUnreachable(send: () => Promise<Answer>): Promise<Answer> {
+  for (const end = Date.now() + RETRY_TIMEOUT_MS; ; await sleep(200)) {
     try {
       return await send();
     } catch (error) {
@@ -127,7 +131,7 @@ async function whenBack(send: () => Promise<Answer>): Promise<Answer> {
   }
 }
 
-function readAnswer(
+function parseResponse(
   status: number,
   headers: Readonly<Record<string, string | string[] | undefined>>,
   body: Buffer,

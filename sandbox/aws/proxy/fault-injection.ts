@@ -1,44 +1,44 @@
-/** Carries out injected faults around the work of one call. */
+/** Applies injected faults before and after a call is handled. */
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AwsError } from './call.ts';
 import { throttleError } from './faults.ts';
 import type { FaultEffect } from './faults.ts';
 
-/** The client shall get no answer: its connection is gone. */
+/** Thrown after a fault has dropped the connection, so no response can be sent. */
 export class NoAnswer extends Error {}
 
 export interface Struck<T> {
   readonly service: string;
   readonly effects: readonly FaultEffect[];
   readonly socket: Socket;
-  /** Takes from the connection what the work still needs of it, before it is dropped. */
+  /** Buffers the rest of the request, so `work` can still run after the connection is dropped. */
   readonly detach: () => Promise<void>;
   readonly work: () => Promise<T>;
-  /** Gets rid of a result that nobody will see. */
+  /** Releases a result that will not be sent. */
   readonly discard: (result: T) => Promise<void>;
 }
 
-/** @throws {NoAnswer} where a fault drops the client; {AwsError} where one refuses */
-export async function strike<T>(struck: Struck<T>): Promise<T> {
-  const { service, effects, socket, work } = struck;
+/** @throws {NoAnswer} if a fault drops the connection; {AwsError} if a fault fails the call */
+export async function strike<T>(call: Struck<T>): Promise<T> {
+  const { service, effects, socket, work } = call;
   for (const effect of effects) await before(service, effect, socket);
   const delayed = effects.find((effect) => effect.kind === 'delay-effect');
   if (delayed !== undefined) {
-    await struck.detach();
+    await call.detach();
     socket.destroy();
     await sleep(delayed.ms);
-    await struck.discard(await work());
+    await call.discard(await work());
     throw new NoAnswer();
   }
   const result = await work();
   for (const effect of effects) {
     if (effect.kind === 'timeout-after') {
-      await struck.discard(result);
+      await call.discard(result);
       await holdThenDrop(socket, effect.holdMs);
     }
     if (effect.kind === 'error' && effect.when === 'after') {
-      await struck.discard(result);
+      await call.discard(result);
       throw new AwsError(effect.code, effect.message ?? 'Injected after the effect', effect.status);
     }
   }
@@ -58,9 +58,9 @@ async function before(service: string, effect: FaultEffect, socket: Socket): Pro
 }
 
 async function holdThenDrop(socket: Socket, ms: number): Promise<never> {
-  const given = new AbortController();
-  socket.once('close', () => given.abort());
-  if (!socket.destroyed) await sleep(ms, undefined, { signal: given.signal }).catch(() => undefined);
+  const closed = new AbortController();
+  socket.once('close', () => closed.abort());
+  if (!socket.destroyed) await sleep(ms, undefined, { signal: closed.signal }).catch(() => undefined);
   socket.destroy();
   throw new NoAnswer();
 }

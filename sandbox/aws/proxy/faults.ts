@@ -1,4 +1,4 @@
-/** Faults that a test asks for: which calls they strike, and what happens to those. */
+/** Faults that tests can inject: which calls each one matches, and what it does to them. */
 import { z } from 'zod';
 import { matchesPattern } from './call.ts';
 import { RequestBudgets } from './request-budget.ts';
@@ -9,22 +9,22 @@ const effectSchema = z.discriminatedUnion('kind', [
     code: z.string(),
     message: z.string().optional(),
     status: z.number().int().min(400).max(599).default(400),
-    /** `after`: the effect has happened, and the client is told that it failed. */
+    /** With `after`, the call takes effect but the client receives the error. */
     when: z.enum(['before', 'after']).default('before'),
   }),
-  /** Refuses every call, or with a budget those beyond it, each API for itself. */
+  /** Throttles every call or, with `budget`, the calls that exceed a token bucket per action. */
   z.strictObject({
     kind: z.literal('throttle'),
     budget: z.strictObject({ capacity: z.number().positive(), perSecond: z.number().positive() }).optional(),
   }),
   z.strictObject({ kind: z.literal('latency'), ms: z.number().nonnegative() }),
-  /** No effect; the connection is held, then dropped. */
+  /** The call has no effect. The connection is held open, then dropped. */
   z.strictObject({ kind: z.literal('timeout-before'), holdMs: z.number().nonnegative().default(120_000) }),
-  /** The effect happens; the answer never comes. */
+  /** The call takes effect, but no response is sent. */
   z.strictObject({ kind: z.literal('timeout-after'), holdMs: z.number().nonnegative().default(120_000) }),
-  /** The connection is dropped at once, the effect takes place later. */
+  /** The connection is dropped immediately, and the call takes effect later. */
   z.strictObject({ kind: z.literal('delay-effect'), ms: z.number().nonnegative() }),
-  /** What the call creates is unseen by reads for a while. */
+  /** The resources that the call creates are temporarily hidden from reads. */
   z.strictObject({ kind: z.literal('stale-reads'), seconds: z.number().positive() }),
 ]);
 
@@ -33,10 +33,10 @@ export const faultSchema = z.strictObject({
     service: z.string(),
     /** `*` and `?` are wildcards. */
     action: z.string(),
-    /** Strikes from the nth matching call on, the first being 1. */
+    /** The fault applies from the nth matching call on, counting from 1. */
     nth: z.number().int().positive().default(1),
     times: z.number().int().positive().optional(),
-    /** Parameters by name, patterns allowed: `InstanceId.1`, for S3 `bucket` and `key`, for others `path`. */
+    /** Wildcard patterns by parameter name, such as `InstanceId.1`. S3 has `bucket` and `key`; others have `path`. */
     params: z.record(z.string(), z.string()).default({}),
   }),
   effect: effectSchema,
@@ -46,7 +46,7 @@ export type Fault = z.infer<typeof faultSchema>;
 export type FaultInput = z.input<typeof faultSchema>;
 export type FaultEffect = Fault['effect'];
 
-interface Armed extends Fault {
+interface ActiveFault extends Fault {
   readonly id: string;
   readonly budgets: RequestBudgets;
   seen: number;
@@ -54,7 +54,7 @@ interface Armed extends Fault {
 }
 
 export class Faults {
-  #armed: Armed[] = [];
+  #armed: ActiveFault[] = [];
   #next = 1;
 
   add(fault: Fault): string {
@@ -71,7 +71,7 @@ export class Faults {
     return this.#armed;
   }
 
-  /** Effects that strike this call; counts it. */
+  /** Returns the fault effects that apply to this call, and updates the match counters. */
   strike(service: string, action: string, param: (name: string) => string | undefined): FaultEffect[] {
     const effects: FaultEffect[] = [];
     for (const fault of this.#armed) {
@@ -92,7 +92,7 @@ export class Faults {
   }
 }
 
-/** How the service says that it is called too often. */
+/** The service's throttling error. */
 export function throttleError(service: string): { code: string; message: string; status: number } {
   if (service === 'ec2')
     return { code: 'RequestLimitExceeded', message: 'Request limit exceeded.', status: 503 };

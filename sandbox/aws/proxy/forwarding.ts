@@ -1,4 +1,4 @@
-/** One request on its way through the front: how it is read, and how it is answered or refused. */
+/** Parses the proxy's incoming requests and writes its responses and errors. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { SignatureClaim } from '../iam/signature.ts';
 import { routeAction } from '../route53/actions.ts';
@@ -8,7 +8,7 @@ import { NoAnswer } from './fault-injection.ts';
 import { renderRefusal } from './refusal.ts';
 import { renderXml } from './xml.ts';
 
-/** What is known so far of a request under way. */
+/** State of an in-flight request, filled in as it is handled. */
 export interface Passage {
   readonly id: string;
   readonly path: string;
@@ -24,7 +24,7 @@ export interface Passage {
 }
 
 export function readCall(
-  passage: Passage,
+  state: Passage,
   claim: SignatureClaim,
   request: IncomingMessage,
   body: Buffer,
@@ -37,9 +37,9 @@ export function readCall(
     .at(-1);
   const action =
     params.get('Action') ??
-    (claim.service === 'route53' ? routeAction(method, passage.path) : undefined) ??
-    (target || `${method} ${passage.path}`);
-  const { id, path, query } = passage;
+    (claim.service === 'route53' ? routeAction(method, state.path) : undefined) ??
+    (target || `${method} ${state.path}`);
+  const { id, path, query } = state;
   return { id, service: claim.service, action, method, path, query, headers: request.headers, body, params };
 }
 
@@ -54,49 +54,49 @@ export function send(answer: Answer, call: Pick<Call, 'id'>, response: ServerRes
   response.writeHead(answer.status, { ...headers, ...own }).end(body);
 }
 
-export function refuse(passage: Passage, error: unknown, response: ServerResponse): void {
+export function refuse(state: Passage, error: unknown, response: ServerResponse): void {
   if (error instanceof NoAnswer) return;
-  const refusal =
+  const awsError =
     error instanceof AwsError
       ? error
-      : new AwsError('InternalError', `The front failed: ${String(error)}`, 500);
-  // A client that hangs up is no failure of the front.
+      : new AwsError('InternalError', `The sandbox's AWS API proxy failed: ${String(error)}`, 500);
+  // A client disconnect is not a proxy error.
   if (!(error instanceof AwsError) && !response.destroyed) console.error(error);
-  passage.code = refusal.code;
-  passage.status = refusal.status;
+  state.code = awsError.code;
+  state.status = awsError.status;
   if (response.headersSent || response.destroyed) {
     response.destroy();
     return;
   }
-  const { status, headers, body } = renderRefusal(passage.service, refusal, passage.id);
+  const { status, headers, body } = renderRefusal(state.service, awsError, state.id);
   response.writeHead(status, headers).end(response.req.method === 'HEAD' ? undefined : body);
 }
 
-const MOST_BUFFERED = 64 * 1024 * 1024;
+const MAX_BODY_BYTES = 64 * 1024 * 1024;
 
 export async function readAll(stream: IncomingMessage): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of stream as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > MOST_BUFFERED)
-      throw new AwsError('EntityTooLarge', `Request of over ${MOST_BUFFERED} bytes`, 400);
+    if (size > MAX_BODY_BYTES)
+      throw new AwsError('EntityTooLarge', `Request of over ${MAX_BODY_BYTES} bytes`, 400);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
 }
 
-/** What is written down of it, once it is over. */
-export const logged = (passage: Passage): Omit<LoggedCall, 'sequence'> => ({
-  at: new Date(passage.startedAt).toISOString(),
-  service: passage.service,
-  action: passage.action,
-  ms: Date.now() - passage.startedAt,
-  status: passage.status,
-  requestId: passage.id,
-  ...(passage.service === 's3' ? { path: passage.path } : {}),
-  ...(passage.code === undefined ? {} : { error: passage.code }),
-  ...(passage.identity === undefined ? {} : { identity: passage.identity.arn }),
-  ...(passage.fault === undefined ? {} : { fault: passage.fault }),
-  ...(passage.parameters === undefined ? {} : { parameters: passage.parameters }),
+/** Builds the log entry for a finished request. */
+export const logged = (state: Passage): Omit<LoggedCall, 'sequence'> => ({
+  at: new Date(state.startedAt).toISOString(),
+  service: state.service,
+  action: state.action,
+  ms: Date.now() - state.startedAt,
+  status: state.status,
+  requestId: state.id,
+  ...(state.service === 's3' ? { path: state.path } : {}),
+  ...(state.code === undefined ? {} : { error: state.code }),
+  ...(state.identity === undefined ? {} : { identity: state.identity.arn }),
+  ...(state.fault === undefined ? {} : { fault: state.fault }),
+  ...(state.parameters === undefined ? {} : { parameters: state.parameters }),
 });

@@ -1,4 +1,4 @@
-/** Everything that exists in the account, of all kinds: what orphans and duplicates are found in. */
+/** Lists every resource in the account, so that tests can detect orphans and duplicates. */
 import { allPages } from '../../../domain/pages.ts';
 import { listBalancers } from './balancer-inventory.ts';
 import type { Emulator } from './emulator.ts';
@@ -9,14 +9,14 @@ import type { World } from './world.ts';
 import { itemsOf, objectOf, parseXml, textOf, type XmlObject } from './xml.ts';
 
 export interface InventoryItem {
-  /** As in ARNs: `vpc`, `natgateway`, `security-group`; for what is not EC2's: `role`, `hosted-zone`, `s3-prefix` … */
+  /** The EC2 resource type as in ARNs (`vpc`, `natgateway`), or a name such as `role`, `hosted-zone` or `s3-prefix`. */
   readonly kind: string;
   readonly id: string;
   readonly parent?: string;
   readonly tags: Readonly<Record<string, string>>;
   readonly name?: string;
   readonly state?: string;
-  /** Of an S3 prefix: how many objects lie below it. */
+  /** Number of objects under the prefix. S3 prefixes only. */
   readonly count?: number;
 }
 
@@ -62,7 +62,7 @@ async function listKind(world: World, kind: Kind): Promise<InventoryItem[]> {
   });
 }
 
-/** What comes and goes with a VPC, a NAT gateway or an instance, and what belongs to others. */
+/** Whether a resource is created and deleted with its VPC, NAT gateway or instance, or belongs to another account. */
 function isImplicit(world: World, { resourceType }: Kind, item: XmlObject): boolean {
   if (resourceType === 'security-group') return item['groupName'] === 'default';
   if (resourceType === 'network-acl') return item['default'] === 'true';
@@ -122,7 +122,7 @@ function listZones({ route53: { store } }: World): InventoryItem[] {
   ];
 }
 
-/** Buckets, and in each the number of objects by the first two parts of their keys. */
+/** Lists buckets, with object counts grouped by the first two key segments. */
 async function listObjects(s3: S3Server): Promise<InventoryItem[]> {
   const get = async (path: string, query = new URLSearchParams()): Promise<XmlObject> => {
     const answer = await s3.ask({ method: 'GET', path, query, headers: {} });
@@ -158,7 +158,7 @@ interface Key {
   readonly KeyState: string;
 }
 
-/** Keys that somebody pays for, by their alias where they have one: what has none is used by nobody. */
+/** Lists enabled customer-managed keys, which are billed. A key without an alias is unused and is listed by its id. */
 async function listKeys(emulator: Emulator) {
   const ask = <T>(action: string, input?: object) => emulator.askKms<T>(action, input);
   const [{ Keys }, { Aliases }] = await Promise.all([

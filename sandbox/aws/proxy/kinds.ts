@@ -1,4 +1,4 @@
-/** Kinds of EC2 resources: how their ids begin, where a read lists them, and how an unknown id is refused. */
+/** An EC2 resource type: its id prefix, the call and fields that list it, and its not-found error code. */
 export interface Kind {
   readonly prefix: string;
   /** As in ARNs and tag specifications. */
@@ -7,7 +7,7 @@ export interface Kind {
   readonly set: string;
   readonly idField: string;
   readonly notFound: string;
-  /** Field that names what it lies in. */
+  /** The field that holds the id of the parent resource. */
   readonly parentField?: string;
 }
 
@@ -107,7 +107,7 @@ export const KINDS: readonly Kind[] = [
   ),
 ];
 
-/** The kind of resource that an id names; undefined where the text is no id. */
+/** The resource type of an id, or undefined if the text is not an EC2 id. */
 export function kindOfId(id: string): Kind | undefined {
   return KINDS.find(({ prefix }) => id.startsWith(prefix) && /^[0-9a-f]{8,}$/.test(id.slice(prefix.length)));
 }

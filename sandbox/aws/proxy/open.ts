@@ -1,4 +1,4 @@
-/** Puts the front together. */
+/** Assembles the AWS API proxy: authentication, rules, fault injection, S3 and the control API. */
 import { join } from 'node:path';
 import pLimit from 'p-limit';
 import type { StartBalancer } from '../../balancer/model.ts';
@@ -44,9 +44,9 @@ export interface FrontOptions {
   readonly machines: Machines;
   readonly startBalancer: StartBalancer;
   readonly profile: Profile;
-  /** Outside of all other rules: what it sees is what clients get. */
+  /** An extra outermost rule, which sees responses exactly as clients receive them. */
   readonly watch?: Rule;
-  /** Lets the log of calls hold what they asked for. */
+  /** Includes request parameters in the call log. */
   readonly logsParameters?: boolean;
 }
 
@@ -55,15 +55,15 @@ export interface OpenFront {
   readonly route53: Route53;
   readonly faults: Faults;
   readonly world: World;
-  /** Answers the port. */
+  /** Starts listening and returns the bound port. */
   listen(host: string, port: number): Promise<number>;
   registerSourceImage(name: string, folder: string): StoredImage;
-  /** Told when a domain is to be delegated by the root name server. */
+  /** Sets the callback that delegates a domain in the root name server. */
   onDomain(register: (domain: string) => Promise<void>): void;
   close(): Promise<void>;
 }
 
-/** Opens the front on an emulator that it empties first. */
+/** Resets the emulator and creates the proxy. */
 export async function openFront(options: FrontOptions): Promise<OpenFront> {
   const { region, accountId, home, addresses } = options;
   const emulator = new Emulator(options.motoUrl, region, accountId);
@@ -74,8 +74,8 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
   const log = new CallLog(join(home, 'log', 'aws-calls.jsonl'), options.logsParameters);
   const server = new S3Server(options.s3.url, options.s3.accessKeyId, options.s3.secretAccessKey, region);
   const settings = new BucketSettings(join(home, 's3-settings.json'));
-  const world = makeWorld(options, emulator, identities, (action, params) =>
-    front.read('ec2', action, params),
+  const world = createWorld(options, emulator, identities, (action, params) =>
+    proxy.read('ec2', action, params),
   );
   const access = new Access({ ...world, unseenMs: world.delays.policyMs });
   const metadata = new FrontMetadata(world);
@@ -93,7 +93,7 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
     removeHosts: () => removeHosts(world),
     registerDomain: (domain: string) => register(domain),
   };
-  const front: Front = new Front({
+  const proxy: Front = new Front({
     world,
     identities,
     access,
@@ -116,12 +116,12 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
     route53: world.route53,
     faults,
     world,
-    listen: (host, port) => front.listen(host, port),
+    listen: (host, port) => proxy.listen(host, port),
     registerSourceImage: (name, folder) => world.images.registerSource(name, folder),
     onDomain: (listener) => void (register = listener),
     close: async () => {
       world.instances.close();
-      await front.close();
+      await proxy.close();
       server.close();
       await emulator.close();
       await log.close();
@@ -129,7 +129,7 @@ export async function openFront(options: FrontOptions): Promise<OpenFront> {
   };
 }
 
-function makeWorld(
+function createWorld(
   options: FrontOptions,
   emulator: Emulator,
   identities: Identities,
@@ -178,7 +178,7 @@ async function setLink(world: World, instanceId: string, up: boolean): Promise<v
   record.isCutOff = !up;
 }
 
-/** An account of the sandbox begins empty. */
+/** A sandbox account starts with no resources. */
 async function removeDefaultVpcs(emulator: Emulator): Promise<void> {
   for (const vpc of itemsOf(await emulator.ec2('DescribeVpcs'), 'vpcSet')) {
     const VpcId = textOf(vpc, 'vpcId') ?? '';

@@ -1,50 +1,50 @@
-/** How AWS treats the account: `zonewright sandbox up --aws <profile>`. */
+/** The delays, quotas and rate limits of the simulated account, selected by `zonewright sandbox up --aws <profile>`. */
 
-/** How long AWS takes for what the sandbox's own servers do at once. */
+/** Simulated AWS delays for operations that the sandbox could finish instantly. */
 export interface Delays {
   readonly natMs: number;
   readonly imageMs: number;
   readonly changeMs: number;
-  /** How long a volume is being created, and how long being attached. */
+  /** How long a volume stays `creating`, and how long it stays `attaching`. */
   readonly volumeMs: number;
-  /** How long RunInstances does not see a new instance profile. */
+  /** How long a new instance profile is invisible to RunInstances. */
   readonly iamMs: number;
-  /** How long all services, S3 too, go on by the policies that a role had before they were changed. */
+  /** How long all services, including S3, keep using a role's old policies after a change. */
   readonly policyMs: number;
-  /** How long IAM takes a role for one in use after it was taken from its instance profile. */
+  /** How long IAM still treats a role as in use after it is removed from its instance profile. */
   readonly detachedMs: number;
-  /** How long a terminated instance is still described. */
+  /** How long DescribeInstances still lists a terminated instance. */
   readonly terminatedMs: number;
   /** How long a machine may take to halt before its power is cut. */
   readonly haltSeconds: number;
 }
 
-/** How much the account may have in a region; `POST /_sandbox/quotas` raises it, as AWS does when it is asked. */
+/** The account's regional service quotas. `POST /_sandbox/quotas` simulates a quota increase. */
 export interface Quotas {
   vCpus: number;
   addresses: number;
   vpcs: number;
-  /** Of one table, beside its local one. */
+  /** Routes per route table, excluding the local route. */
   routes: number;
 }
 
-/** From so many on a quota is none: nothing is counted. */
+/** A quota at or above this value is treated as unlimited, and usage is not counted. */
 export const MANY = 10_000;
 
 export interface Profile {
   readonly delays: Delays;
-  /** How long workers wait for what may still appear: longer than any read lags. */
+  /** How long Temporal workers wait for a resource that may still appear. Longer than the worst read lag. */
   readonly windowMs: number;
   readonly quotas: Quotas;
-  /** How much S3 copies in one call. */
+  /** Maximum size of a single S3 copy request. */
   readonly copyBytes: number;
-  /** Between how many seconds reads do not see what was just created; drawn for each. */
+  /** How long reads miss a new resource, in seconds. Each resource gets a random value in this range. */
   readonly unseenSeconds?: readonly [least: number, most: number];
-  /** How many times as many requests as AWS takes are taken; any number without it. */
+  /** Multiplier for AWS's request rate limits. Default: no rate limits. */
   readonly requestRates?: number;
   /** Last letters of availability zones that the account does not have. */
   readonly closedZones: string;
-  /** Instance types that an availability zone does not have, by its last letter, beside what AWS itself does not offer there. */
+  /** Instance types that are unavailable, by availability zone letter, in addition to those that AWS does not offer. */
   readonly notOffered: Readonly<Record<string, RegExp>>;
 }
 
@@ -68,8 +68,8 @@ const usual: Profile = {
 };
 
 /**
- * A new account on a bad day. Nothing in it runs faster than at AWS, so that whoever waits too short a time, or for
- * nothing, is found out.
+ * A new account under worst-case conditions. Nothing is faster than on AWS, which exposes waits that are too short or
+ * missing.
  */
 const hostile = {
   ...usual,
@@ -91,8 +91,8 @@ const hostile = {
 } satisfies Profile;
 
 /**
- * The same account where all that AWS does, and all that we wait for it, takes so many times less: a wait that is too short
- * is too short here, too. Machines halt in their own time.
+ * Divides a profile's AWS delays and zonewright's wait window by `times`, so a wait that is too short stays too short.
+ * The time that machines get to halt is not scaled.
  */
 export function faster({ delays, unseenSeconds, requestRates, ...profile }: Profile, times: number): Profile {
   const { haltSeconds, ...ofAws } = delays;

@@ -1,4 +1,4 @@
-/** How each service says no. */
+/** Renders AWS error responses in each service's format. */
 import type { AwsError } from './call.ts';
 import { renderXml } from './xml.ts';
 import type { XmlDocument } from './xml.ts';
@@ -19,7 +19,7 @@ const JSON_SERVICES = new Set([
   'tagging',
 ]);
 
-/** The error in the protocol of its service. */
+/** Renders the error in the service's protocol. */
 export function renderRefusal(service: string, error: AwsError, requestId: string): Rendered {
   if (JSON_SERVICES.has(service)) {
     const body = JSON.stringify({ __type: error.code, message: error.message });
@@ -39,7 +39,7 @@ function errorDocument(service: string, error: AwsError, requestId: string): Xml
   return { name: 'ErrorResponse', fields: { Error: { Type: type, ...code }, RequestId: requestId } };
 }
 
-/** The error code inside an XML answer that failed. */
+/** Extracts the error code from an XML or JSON error body. */
 export function errorCodeOf(body: string): string | undefined {
   return /<Code>([^<]+)<\/Code>/.exec(body)?.[1] ?? /"__type"\s*:\s*"(?:[^"#]*#)?([^"]+)"/.exec(body)?.[1];
 }

@@ -1,22 +1,22 @@
-/** How many requests AWS takes: so many at once, and so many more a second. */
+/** A token bucket: burst size and refill rate. */
 export interface Budget {
   readonly capacity: number;
   readonly perSecond: number;
 }
 
 /**
- * EC2 counts the requests of each API for itself.
+ * Keeps one token bucket per API action, as EC2 does.
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
  */
 export class RequestBudgets {
   readonly #left = new Map<string, { tokens: number; at: number }>();
 
-  /** True when this request is one too many. */
+  /** Takes a token for one request. Returns true if none was left, so the request must be throttled. */
   isSpent(api: string, { capacity, perSecond }: Budget): boolean {
     const now = Date.now();
     const { tokens, at } = this.#left.get(api) ?? { tokens: capacity, at: now };
-    const there = Math.min(capacity, tokens + ((now - at) / 1_000) * perSecond);
-    this.#left.set(api, { tokens: there < 1 ? there : there - 1, at: now });
-    return there < 1;
+    const available = Math.min(capacity, tokens + ((now - at) / 1_000) * perSecond);
+    this.#left.set(api, { tokens: available < 1 ? available : available - 1, at: now });
+    return available < 1;
   }
 }

@@ -1,4 +1,4 @@
-/** The endpoint: takes requests, finds out who calls what, runs the rules, answers, and writes it down. */
+/** The proxy's HTTP server. Authenticates and authorizes each request, runs the rules, responds and logs the call. */
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { isOfHollow } from '../ec2/hollow.ts';
@@ -25,7 +25,7 @@ import type { StaleReads } from './stale-reads.ts';
 import type { World } from './world.ts';
 import type { XmlObject } from './xml.ts';
 
-/** The front itself, where it looks something up. */
+/** The identity of the proxy's own reads. */
 const INTERNAL: Identity = { kind: 'admin', arn: 'internal', userId: 'internal' };
 
 export interface FrontParts {
@@ -37,7 +37,7 @@ export interface FrontParts {
   readonly log: CallLog;
   readonly s3: S3Parts;
   readonly rules: readonly Rule[];
-  /** Answers `/_sandbox/…`. */
+  /** Handles `/_sandbox/…`. */
   readonly control: (request: IncomingMessage, response: ServerResponse) => Promise<void>;
 }
 
@@ -49,10 +49,10 @@ export class Front {
     this.#parts = parts;
   }
 
-  /** Listens; answers the port. */
+  /** Starts listening and returns the bound port. */
   listen(host: string, port: number): Promise<number> {
-    const server = createServer((request, response) => void this.#take(request, response));
-    // Uploads take as long as they take.
+    const server = createServer((request, response) => void this.#handle(request, response));
+    // Large uploads must not time out.
     server.requestTimeout = 0;
     server.keepAliveTimeout = 65_000;
     this.#servers.push(server);
@@ -65,7 +65,7 @@ export class Front {
     });
   }
 
-  /** Reads as an administrator, rules applied; for rules and the inventory. */
+  /** Runs a read through the rules as the administrator. Used by rules and the inventory. */
   async read(
     service: string,
     action: string,
@@ -93,13 +93,13 @@ export class Front {
     }
   }
 
-  async #take(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const url = request.url ?? '/';
     const cut = url.indexOf('?');
     const path = cut === -1 ? url : url.slice(0, cut);
     if (path.startsWith('/_sandbox')) return this.#parts.control(request, response);
     const query = new URLSearchParams(cut === -1 ? '' : url.slice(cut + 1).replaceAll('+', '%2B'));
-    const passage: Passage = {
+    const state: Passage = {
       id: randomUUID(),
       path,
       query,
@@ -110,38 +110,38 @@ export class Front {
       fault: undefined,
     };
     try {
-      await this.#answer(passage, request, response);
+      await this.#respond(state, request, response);
     } catch (error) {
-      refuse(passage, error, response);
+      refuse(state, error, response);
     }
-    this.#parts.log.add(logged(passage));
+    this.#parts.log.add(logged(state));
   }
 
-  async #answer(passage: Passage, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const claim = readClaim(request.headers, passage.query);
+  async #respond(state: Passage, request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const claim = readClaim(request.headers, state.query);
     if (claim === undefined) {
-      passage.service = passage.path.length > 1 ? 's3' : 'ec2';
-      const code = passage.service === 's3' ? 'AccessDenied' : 'MissingAuthenticationToken';
+      state.service = state.path.length > 1 ? 's3' : 'ec2';
+      const code = state.service === 's3' ? 'AccessDenied' : 'MissingAuthenticationToken';
       throw new AwsError(code, 'Request is missing Authentication Token', 403);
     }
-    passage.service = claim.service;
-    if (claim.service === 's3') return answerS3(this.#parts.s3, passage, claim, request, response);
+    state.service = claim.service;
+    if (claim.service === 's3') return answerS3(this.#parts.s3, state, claim, request, response);
     const body = await readAll(request);
-    const call = readCall(passage, claim, request, body);
-    passage.action = call.action;
-    if (this.#parts.log.hasParameters) passage.parameters = parametersOf(call.params);
+    const call = readCall(state, claim, request, body);
+    state.action = call.action;
+    if (this.#parts.log.hasParameters) state.parameters = parametersOf(call.params);
     const identity = this.#parts.identities.verify(claim, {
       method: call.method,
-      path: passage.path,
-      query: passage.query,
+      path: state.path,
+      query: state.query,
       headers: request.headers,
       payloadHash: sha256(body),
     });
-    passage.identity = identity;
+    state.identity = identity;
     const effects = this.#parts.faults.strike(call.service, call.action, (name) =>
       name === 'path' ? call.path : name === 'body' ? body.toString() : (call.params.get(name) ?? undefined),
     );
-    passage.fault = effects[0]?.kind;
+    state.fault = effects[0]?.kind;
     const answer = await strike({
       service: call.service,
       effects,
@@ -157,7 +157,7 @@ export class Front {
       },
       discard: async () => undefined,
     });
-    passage.status = answer.status;
+    state.status = answer.status;
     send(answer, call, response);
   }
 
@@ -170,8 +170,8 @@ export class Front {
     if (isRead(call.action)) return chain(call);
     if (call.service === 'iam') return access.change(call.params.get('RoleName'), () => chain(call));
     if (call.service !== 'ec2') return chain(call);
-    const follow = async () => isOfHollow(world, call.params) || world.mirror.follow(call.action);
-    return world.ec2Lock(() => chain(call).finally(follow));
+    const syncNetwork = async () => isOfHollow(world, call.params) || world.mirror.follow(call.action);
+    return world.ec2Lock(() => chain(call).finally(syncNetwork));
   }
 
   #chain(call: Call): Next {

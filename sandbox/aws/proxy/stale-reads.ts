@@ -1,5 +1,5 @@
 /**
- * Eventual consistency: what was created is unseen by reads for a while; always, or where a call is struck.
+ * Simulates eventual consistency by briefly hiding new resources from reads, either for all calls or as an injected fault.
  * https://docs.aws.amazon.com/ec2/latest/devguide/eventual-consistency.html
  */
 import { AwsError, isRead } from './call.ts';
@@ -9,7 +9,7 @@ import type { Profile } from './profiles.ts';
 import { isObject, itemsOf } from './xml.ts';
 import type { XmlObject, XmlValue } from './xml.ts';
 
-/** Route 53 lists what it has at once. */
+/** Calls whose results the profile hides. Route 53 is exempt, because it lists new resources immediately. */
 const CREATES = /^(Create|Run|Allocate|Copy|Register)/;
 const NAMES = ['RoleName', 'InstanceProfileName', 'PolicyName'];
 
@@ -23,11 +23,11 @@ export class StaleReads implements Rule {
     this.#always = always;
   }
 
-  /** Hides what this call created. */
-  hide(call: Call, answer: Answer, seconds: number): void {
+  /** Hides the resources that this call created. */
+  hide(call: Call, response: Answer, seconds: number): void {
     const given = new Set(call.params.values());
     const until = Date.now() + seconds * 1000;
-    for (const id of idsIn(answer.document?.fields)) if (!given.has(id)) this.#hidden.set(id, until);
+    for (const id of idsIn(response.document?.fields)) if (!given.has(id)) this.#hidden.set(id, until);
     for (const name of NAMES) {
       const value = call.params.get(name);
       if (call.service === 'iam' && call.action.startsWith('Create') && value !== null)
@@ -39,19 +39,19 @@ export class StaleReads implements Rule {
     if (!isRead(call.action)) return this.#change(call, next);
     if (this.#hidden.size === 0) return next(call);
     for (const value of [...call.params.values(), ...call.path.split('/')]) this.#refuseHidden(call, value);
-    const answer = await next(call);
-    const fields = answer.document?.fields;
+    const response = await next(call);
+    const fields = response.document?.fields;
     if (fields !== undefined) this.#filter(fields);
-    return answer;
+    return response;
   }
 
   async #change(call: Call, next: Next): Promise<Answer> {
-    const answer = await next(call);
+    const response = await next(call);
     const [least, most] = this.#always ?? [];
-    if (least === undefined || most === undefined) return answer;
+    if (least === undefined || most === undefined) return response;
     if (CREATES.test(call.action) && call.service !== 'route53')
-      this.hide(call, answer, least + Math.random() * (most - least));
-    return answer;
+      this.hide(call, response, least + Math.random() * (most - least));
+    return response;
   }
 
   #isHidden(id: unknown): boolean {

@@ -1,4 +1,4 @@
-/** What rules know of the sandbox. */
+/** The state of the simulated AWS account, shared by all proxy rules. */
 import type { LimitFunction } from 'p-limit';
 import type { Machines } from '../../machines/model.ts';
 import type { Network, SandboxAddresses } from '../../network/model.ts';
@@ -29,9 +29,9 @@ export interface World {
   readonly startBalancer: StartBalancer;
   readonly mirror: NetworkMirror;
   readonly route53: Route53;
-  /** Held while EC2's records change; whoever holds it sees them stand still. */
+  /** Serializes changes to EC2 records. The holder sees a consistent view. */
   readonly ec2Lock: LimitFunction;
   readonly natGateways: NatGateways;
-  /** Reads EC2 as an administrator sees it, rules applied. */
+  /** Runs an EC2 read through the rules as the administrator. */
   readonly read: (action: string, params?: Readonly<Record<string, string>>) => Promise<XmlObject>;
 }

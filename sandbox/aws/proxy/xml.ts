@@ -1,4 +1,4 @@
-/** XML as plain objects: what the emulator answers is read, edited by rules and written again. */
+/** Converts between XML and plain objects, so rules can edit the emulator's responses. */
 import XMLBuilder from 'fast-xml-builder';
 import { XMLParser } from 'fast-xml-parser';
 
@@ -6,7 +6,7 @@ export type XmlValue = string | XmlObject | readonly XmlValue[] | undefined;
 export interface XmlObject {
   [name: string]: XmlValue;
 }
-/** A document: its root element's name, and what it holds. Attributes are fields that begin with `@`. */
+/** The root element's name and content. Attributes are fields that start with `@`. */
 export interface XmlDocument {
   name: string;
   fields: XmlObject;
@@ -55,7 +55,7 @@ function escapeXml(text: string): string {
 export const isObject = (value: unknown): value is XmlObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** The field's objects: of `<set><item/></set>`, or the elements of that name; an empty element is an empty list. */
+/** Reads a field as a list of objects: its `<item>` or `<member>` children, or repeated elements. Empty if missing. */
 export function itemsOf(fields: XmlObject | undefined, name: string): XmlObject[] {
   const value = fields?.[name];
   const list = isObject(value) ? (value['item'] ?? value['member'] ?? value) : (value ?? []);
@@ -73,5 +73,5 @@ export function objectOf(fields: XmlObject | undefined, name: string): XmlObject
   return isObject(value) ? value : {};
 }
 
-/** The same of a field that is always there; empty where it is not. */
+/** Like `textOf`, for a field that should always be present. Returns an empty string if it is not. */
 export const need = (fields: XmlObject, name: string): string => textOf(fields, name) ?? '';

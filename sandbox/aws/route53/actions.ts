@@ -1,4 +1,4 @@
-/** Which Route 53 operation a request is. https://docs.aws.amazon.com/Route53/latest/APIReference/API_Operations.html */
+/** Maps method and path to a Route 53 action. https://docs.aws.amazon.com/Route53/latest/APIReference/API_Operations.html */
 const ROUTES: ReadonlyArray<readonly [method: string, path: RegExp, action: string]> = [
   ['POST', /^\/hostedzone$/, 'CreateHostedZone'],
   ['GET', /^\/hostedzone$/, 'ListHostedZones'],

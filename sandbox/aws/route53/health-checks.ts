@@ -1,5 +1,5 @@
 /**
- * Health checks of endpoints, by whether they take a connection: what of weighted records is answered follows from them.
+ * Route 53 TCP health checks. Their results determine which weighted records the name servers return.
  * https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHealthCheck.html
  */
 import { connect } from 'node:net';
@@ -23,18 +23,27 @@ export function createHealthCheck(store: ZoneStore, { call, fields }: Request): 
     threshold: Number(textOf(config, 'FailureThreshold') ?? 3),
   };
   if (textOf(config, 'Type') !== 'TCP' || wanted.domain === '.' || !(wanted.port > 0))
-    throw new AwsError('InvalidInput', 'Of health checks the sandbox has those of type TCP by name only');
-  const there = store.healthChecks.get(callerReference);
-  // A reference counts for ever, also once its check is deleted.
-  if (there === null || (there && text(there) !== text(wanted)))
+    throw new AwsError(
+      'InvalidInput',
+      'The sandbox supports only TCP health checks with a domain name and a port',
+    );
+  const existing = store.healthChecks.get(callerReference);
+  // A caller reference can never be reused, even after its health check is deleted.
+  if (existing === null || (existing && text(existing) !== text(wanted)))
     throw new AwsError(
       'HealthCheckAlreadyExists',
       `A health check with the reference ${callerReference} exists`,
       409,
     );
-  const made = there ?? { ...wanted, id: newId('').toLowerCase(), tags: {}, isHealthy: true, against: 0 };
-  store.healthChecks.set(callerReference, made);
-  return { ...respond(call, { HealthCheck: checkXml(made) }), status: there ? 200 : 201 };
+  const created = existing ?? {
+    ...wanted,
+    id: newId('').toLowerCase(),
+    tags: {},
+    isHealthy: true,
+    against: 0,
+  };
+  store.healthChecks.set(callerReference, created);
+  return { ...respond(call, { HealthCheck: checkXml(created) }), status: existing ? 200 : 201 };
 }
 
 const text = ({
@@ -81,11 +90,11 @@ const checkXml = (check: HealthCheck): XmlObject => ({
   },
 });
 
-/** Looks once at an endpoint, by an address of its name. @returns whether its state has changed */
+/** Probes the endpoint once, at the first A record of its name. @returns whether its health state changed */
 export async function probe(store: ZoneStore, check: HealthCheck): Promise<boolean> {
   const records = store.served().flatMap((zone) => zone.records);
   const [address] = records.find(({ name, type }) => name === check.domain && type === 'A')?.values ?? [];
-  const isUp = address !== undefined && (await takesConnection(address, check.port));
+  const isUp = address !== undefined && (await acceptsConnection(address, check.port));
   check.against = isUp === check.isHealthy ? 0 : check.against + 1;
   if (check.against < check.threshold) return false;
   check.isHealthy = isUp;
@@ -93,7 +102,7 @@ export async function probe(store: ZoneStore, check: HealthCheck): Promise<boole
   return true;
 }
 
-const takesConnection = (host: string, port: number): Promise<boolean> =>
+const acceptsConnection = (host: string, port: number): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = connect({ host, port, timeout: CONNECT_MS });
     const end = (isUp: boolean) => () => {

@@ -1,4 +1,4 @@
-/** Making and unmaking of hosted zones and delegation sets. */
+/** Creates and deletes hosted zones and delegation sets. */
 import { AwsError, type Answer } from '../proxy/call.ts';
 import { objectOf, textOf } from '../proxy/xml.ts';
 import { normalName } from './records.ts';
@@ -42,7 +42,7 @@ export function createHostedZone(store: ZoneStore, { call, fields, changeMs }: R
   return { ...answer, status: 201, headers: { location } };
 }
 
-/** Zones that share name servers may neither be equal nor contain each other. */
+/** Hosted zones that share a delegation set must not have the same name or be subdomains of each other. */
 function refuseConflict(store: ZoneStore, name: string, set: DelegationSet): void {
   const inside = (inner: string, outer: string): boolean => inner === outer || inner.endsWith(`.${outer}`);
   const conflict = [...store.zones.values()].find(

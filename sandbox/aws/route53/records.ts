@@ -1,5 +1,5 @@
 /**
- * Changes of record sets: a batch is carried out as a whole or not at all.
+ * Validates and applies record set changes. A change batch is atomic.
  * https://docs.aws.amazon.com/Route53/latest/APIReference/API_ChangeResourceRecordSets.html
  */
 import { isIPv4, isIPv6 } from 'node:net';
@@ -14,7 +14,7 @@ export interface RecordChange {
 
 const TYPES = new Set(['A', 'AAAA', 'CNAME', 'NS', 'TXT', 'SRV', 'CAA', 'SOA', 'MX', 'PTR']);
 
-/** Lower case with a final dot; an asterisk is written as Route 53 shows it. */
+/** Normalizes a name as Route 53 does: lower case, a trailing dot, and `*` escaped. */
 export function normalName(name: string): string {
   const lower = name.toLowerCase().replaceAll('*', String.raw`\052`);
   return lower.endsWith('.') ? lower : `${lower}.`;
@@ -27,12 +27,12 @@ export function readChanges(fields: XmlObject): RecordChange[] {
     action: (textOf(change, 'Action') ?? '') as RecordChange['action'],
     record: readRecord(objectOf(change, 'ResourceRecordSet')),
   }));
-  refuseLarge(read);
+  checkBatchSize(read);
   return read;
 }
 
 /** https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DNSLimitations.html: an UPSERT counts twice. */
-function refuseLarge(changes: readonly RecordChange[]): void {
+function checkBatchSize(changes: readonly RecordChange[]): void {
   const sum = (size: (values: readonly string[]) => number) =>
     changes.reduce((all, { action, record }) => all + size(record.values) * (action === 'UPSERT' ? 2 : 1), 0);
   if (sum(({ length }) => length) > 1_000)
@@ -48,8 +48,10 @@ function readRecord(fields: XmlObject): RecordSet {
   const weight = textOf(fields, 'Weight');
   const healthCheckId = textOf(fields, 'HealthCheckId');
   if ((identifier === undefined) !== (weight === undefined)) {
-    const only = 'of routing policies the sandbox has weights only';
-    throw new AwsError('InvalidInput', `Record "${name}": ${only}`);
+    throw new AwsError(
+      'InvalidInput',
+      `Record "${name}": the sandbox supports only simple and weighted routing`,
+    );
   }
   const values = itemsOf(objectOf(fields, 'ResourceRecords'), 'ResourceRecord').flatMap(
     (each) => textOf(each, 'Value') ?? [],
@@ -82,7 +84,7 @@ function readRecord(fields: XmlObject): RecordSet {
   };
 }
 
-/** The zone's records after the changes. @throws {AwsError} InvalidChangeBatch with every reason against it */
+/** Returns the hosted zone's records after the changes. @throws {AwsError} `InvalidChangeBatch`, listing every problem */
 export function changed(zone: HostedZone, changes: readonly RecordChange[]): readonly RecordSet[] {
   const records = new Map(zone.records.map((record) => [keyOf(record), record]));
   const problems: string[] = [];
@@ -155,13 +157,13 @@ function sameRecord(a: RecordSet, b: RecordSet): boolean {
 
 const reversed = (name: string): string => name.split('.').reverse().join('.');
 
-/** Order of lists: labels from the right, then type, then identifier. */
+/** Route 53's sort order: by labels from right to left, then by type, then by set identifier. */
 export function byName(a: RecordSet, b: RecordSet): number {
   const [x, y] = [a, b].map((each) => keyOf({ ...each, name: reversed(each.name) })) as [string, string];
   return x < y ? -1 : x > y ? 1 : 0;
 }
 
-/** True where the record does not come before the place a list shall start at. */
+/** Whether the record sorts at or after the start position of a list request. */
 export function notBefore(record: RecordSet, query: URLSearchParams): boolean {
   const name = query.get('name');
   if (name === null) return true;
@@ -170,9 +172,7 @@ export function notBefore(record: RecordSet, query: URLSearchParams): boolean {
   return byName(record, start) >= 0;
 }
 
-// Values that records of each type may have.
-
-/** Why Route 53 refuses a record; nothing where it takes it. */
+/** Returns the reason why Route 53 would reject the record's values, or undefined if they are valid. */
 function invalidValue(record: RecordSet): string | undefined {
   if (record.alias !== undefined) return undefined;
   if (record.values.length === 0 || record.ttl === undefined) {

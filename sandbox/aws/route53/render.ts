@@ -1,4 +1,4 @@
-/** Route 53's documents. */
+/** Builds Route 53's XML responses. */
 import type { Answer, Call } from '../proxy/call.ts';
 import type { XmlObject } from '../proxy/xml.ts';
 import type { Change, DelegationSet, HostedZone, RecordSet } from './store.ts';
@@ -27,7 +27,7 @@ export function delegationSetXml(set: DelegationSet): XmlObject {
   };
 }
 
-/** A change has reached all name servers a while after it was submitted. */
+/** A change is PENDING for `changeMs` after it is submitted, then INSYNC. */
 export function changeXml(change: Change, changeMs: number): XmlObject {
   return {
     Id: `/change/${change.id}`,

@@ -1,12 +1,12 @@
 import type { Call } from '../proxy/call.ts';
 import type { XmlObject } from '../proxy/xml.ts';
 
-/** One Route 53 operation. */
+/** A parsed Route 53 request. */
 export interface Request {
   readonly call: Call;
   /** Last id in the path. */
   readonly id: string;
-  /** What the body's root element holds. */
+  /** Content of the body's root element. */
   readonly fields: XmlObject;
   readonly changeMs: number;
 }

@@ -1,6 +1,6 @@
 /**
- * Route 53's hosted zones, kept by the front itself: the emulator gives every zone the same name servers, lets
- * references and records be used twice and knows no conflicts.
+ * Implements Route 53 in the proxy. The emulator is not used, because it gives every hosted zone the same name servers,
+ * accepts duplicate caller references and records, and detects no conflicts.
  * https://docs.aws.amazon.com/Route53/latest/APIReference/Welcome.html
  */
 import type { SandboxAddresses } from '../../network/model.ts';
@@ -15,7 +15,7 @@ import { itemsOf, objectOf, parseXml, textOf } from '../proxy/xml.ts';
 
 type Handler = (store: ZoneStore, request: Request) => Answer;
 
-/** Operations after which the name servers have something new to say. */
+/** Actions that change the data served by the name servers. */
 const CHANGES = new Set(['CreateHostedZone', 'DeleteHostedZone', 'ChangeResourceRecordSets']);
 
 export class Route53 implements Rule {
@@ -30,7 +30,7 @@ export class Route53 implements Rule {
     this.#changeMs = changeMs;
   }
 
-  /** Called after every change of what the name servers serve. */
+  /** Registers a listener for changes to the data served by the name servers. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
   }
@@ -112,7 +112,7 @@ const taggedBy = (store: ZoneStore, call: Call, id: string) =>
 
 function listHostedZones(store: ZoneStore, { call }: Request): Answer {
   const { query } = call;
-  const most = Number(query.get('maxitems') ?? '100');
+  const maxItems = Number(query.get('maxitems') ?? '100');
   const byName = call.action === 'ListHostedZonesByName';
   const set = query.get('delegationsetid')?.split('/').at(-1);
   const order = (name: string): string => name.split('.').reverse().join('.');
@@ -131,7 +131,7 @@ function listHostedZones(store: ZoneStore, { call }: Request): Answer {
         zones.findIndex((zone) => zone.id === marker),
       ),
     );
-  const rest = zones[most];
+  const rest = zones[maxItems];
   const markers = byName
     ? {
         ...(start === null ? {} : { DNSName: start }),
@@ -139,22 +139,22 @@ function listHostedZones(store: ZoneStore, { call }: Request): Answer {
       }
     : { Marker: marker ?? '', ...(rest && { NextMarker: rest.id }) };
   return respond(call, {
-    HostedZones: { HostedZone: zones.slice(0, most).map((zone) => zoneXml(zone)) },
+    HostedZones: { HostedZone: zones.slice(0, maxItems).map((zone) => zoneXml(zone)) },
     IsTruncated: String(rest !== undefined),
-    MaxItems: String(most),
+    MaxItems: String(maxItems),
     ...markers,
   });
 }
 
 function listRecords(store: ZoneStore, { call, id }: Request): Answer {
   const { query } = call;
-  const most = Math.min(Number(query.get('maxitems') ?? '300'), 300);
+  const maxItems = Math.min(Number(query.get('maxitems') ?? '300'), 300);
   const records = store.zone(id).records.filter((each) => notBefore(each, query));
-  const rest = records[most];
+  const rest = records[maxItems];
   return respond(call, {
-    ResourceRecordSets: { ResourceRecordSet: records.slice(0, most).map((record) => recordXml(record)) },
+    ResourceRecordSets: { ResourceRecordSet: records.slice(0, maxItems).map((record) => recordXml(record)) },
     IsTruncated: String(rest !== undefined),
-    MaxItems: String(most),
+    MaxItems: String(maxItems),
     ...(rest && { NextRecordName: rest.name, NextRecordType: rest.type }),
     ...(rest?.weighted && { NextRecordIdentifier: rest.weighted.identifier }),
   });

@@ -7,11 +7,11 @@ export interface RecordSet {
   /** Lower case, with a final dot, as Route 53 shows it. */
   readonly name: string;
   readonly type: string;
-  /** Tells sets of one name and type apart, each of which has a weight. */
+  /** Set for weighted records. The identifier distinguishes record sets with the same name and type. */
   readonly weighted?: {
     readonly identifier: string;
     readonly weight: number;
-    /** Without one it counts as healthy. */
+    /** A record without a health check counts as healthy. */
     readonly healthCheckId?: string;
   };
   readonly ttl?: number;
@@ -37,7 +37,7 @@ export interface HostedZone {
   readonly delegationSet: DelegationSet;
   records: readonly RecordSet[];
   tags: Record<string, string>;
-  /** Rises with each change: the serial of its SOA record on the name servers. */
+  /** The SOA serial that the name servers publish. Increases with each change. */
   serial: number;
 }
 
@@ -53,25 +53,25 @@ export interface HealthCheck {
   readonly domain: string;
   readonly port: number;
   readonly intervalSeconds: number;
-  /** So many looks that say otherwise change its mind. */
+  /** Number of consecutive probes needed to change the health state. */
   readonly threshold: number;
   readonly tags: Record<string, string>;
   isHealthy: boolean;
-  /** Looks in a row that said otherwise. */
+  /** Number of consecutive probes that contradicted `isHealthy`. */
   against: number;
 }
 
 const TOP_LEVELS = ['com', 'net', 'org', 'co.uk'];
-/** Sets of four addresses in a /24, the first one left out. */
-const MOST_SETS = 63;
+/** A /24 holds 64 groups of four addresses. The first group is not used. */
+const MAX_SETS = 63;
 
 export class ZoneStore {
   readonly zones = new Map<string, HostedZone>();
   readonly sets = new Map<string, DelegationSet>();
   readonly changes = new Map<string, Change>();
-  /** By their references; null for one that was deleted. */
+  /** Keyed by caller reference. Null marks a deleted health check. */
   readonly healthChecks = new Map<string, HealthCheck | null>();
-  /** Addresses of load balancers by their names, for aliases. */
+  /** Load balancer DNS name → address, for alias records. */
   readonly balancers = new Map<string, string>();
   readonly #addresses: SandboxAddresses;
 
@@ -79,11 +79,11 @@ export class ZoneStore {
     this.#addresses = addresses;
   }
 
-  /** A delegation set with four name servers of its own. */
+  /** Creates a delegation set with four dedicated name servers. */
   openSet(callerReference: string | undefined): DelegationSet {
     const taken = new Set([...this.sets.values()].map((set) => set.addresses[0]));
     const prefix = this.#addresses.nameServerCidr.replace(/\.\d+\/\d+$/, '');
-    for (let index = 1; index <= MOST_SETS; index++) {
+    for (let index = 1; index <= MAX_SETS; index++) {
       if (taken.has(`${prefix}.${index * 4}`)) continue;
       const numbers = TOP_LEVELS.map((_, i) => index * 4 + i);
       const set: DelegationSet = {
@@ -96,21 +96,18 @@ export class ZoneStore {
       this.sets.set(set.id, set);
       return set;
     }
-    throw new AwsError(
-      'LimitsExceeded',
-      `The sandbox has name servers for ${MOST_SETS} delegation sets only`,
-    );
+    throw new AwsError('LimitsExceeded', `The sandbox has name servers for ${MAX_SETS} delegation sets only`);
   }
 
-  /** The zones as name servers answer them: an alias of a load balancer has its address. */
+  /** The hosted zones as the name servers serve them, with load balancer aliases resolved to addresses. */
   served(): HostedZone[] {
-    const answered = (record: RecordSet): RecordSet => {
+    const resolveAlias = (record: RecordSet): RecordSet => {
       const address = this.balancers.get(record.alias?.name ?? '');
       return address === undefined
         ? record
         : { name: record.name, type: record.type, ttl: 60, values: [address] };
     };
-    return [...this.zones.values()].map((zone) => ({ ...zone, records: zone.records.map(answered) }));
+    return [...this.zones.values()].map((zone) => ({ ...zone, records: zone.records.map(resolveAlias) }));
   }
 
   zone(id: string): HostedZone {
@@ -144,7 +141,7 @@ const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789';
 export const newId = (prefix: string): string =>
   prefix + Array.from({ length: 20 }, () => LETTERS[randomInt(LETTERS.length)]).join('');
 
-/** What a new zone holds: its name servers and its start of authority. */
+/** The NS and SOA records of a new hosted zone. */
 export function apexRecords(name: string, set: DelegationSet): RecordSet[] {
   const soa = `${set.nameServers[0]}. awsdns-hostmaster.amazon.com. 1 7200 900 1209600 86400`;
   return [

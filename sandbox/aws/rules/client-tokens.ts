@@ -1,6 +1,6 @@
 /**
- * Idempotency by client token: the same request again answers what the first one made; the same token with other
- * parameters, or for an instance that is gone, is refused.
+ * Implements idempotency by client token. A repeated request returns the resource that the first one created. Reusing a
+ * token with different parameters, or for a terminated instance, is an error.
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
  */
 import { AwsError, succeeded, type Answer, type Call, type Rule } from '../proxy/call.ts';
@@ -8,7 +8,7 @@ import { kindOfId } from '../proxy/kinds.ts';
 import type { World } from '../proxy/world.ts';
 import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
-/** Where the answer to a call names what it made, and what the answer calls it. */
+/** For each action, the response field that holds the created resource and the field that holds its id. */
 const CREATED: Readonly<Record<string, { readonly field: string | undefined; readonly id: string }>> = {
   RunInstances: { field: 'instancesSet', id: 'instanceId' },
   CreateNatGateway: { field: 'natGateway', id: 'natGatewayId' },
@@ -47,7 +47,7 @@ export function clientTokens(world: World): Rule {
   };
 }
 
-/** Tokens of RunInstances hold in one Availability Zone where the request names one. */
+/** A RunInstances token is scoped to the availability zone, if the request implies one. */
 async function zoneOf(world: World, call: Call): Promise<string> {
   if (call.action !== 'RunInstances') return '';
   const subnetId = call.params.get('SubnetId') ?? call.params.get('NetworkInterface.1.SubnetId');
@@ -64,8 +64,8 @@ function fingerprintOf(call: Call): string {
 function idsOf(call: Call, answer: Answer): string[] {
   const { field, id } = CREATED[call.action]!;
   const fields = answer.document?.fields ?? {};
-  const made = field === undefined ? [fields] : itemsOf(fields, field);
-  return made.flatMap((each) => textOf(each, id) ?? []);
+  const created = field === undefined ? [fields] : itemsOf(fields, field);
+  return created.flatMap((each) => textOf(each, id) ?? []);
 }
 
 async function repeat(world: World, call: Call, known: Remembered, fingerprint: string): Promise<Answer> {
@@ -80,11 +80,11 @@ async function repeat(world: World, call: Call, known: Remembered, fingerprint: 
   if (call.action === 'RunInstances') refuseTerminated(world, known.ids);
   const params = Object.fromEntries(known.ids.map((id, i) => [`${idParameter(kind.idField)}.${i + 1}`, id]));
   const described = await world.read(kind.describe, params).catch((error: unknown) => {
-    // What was deleted meanwhile is still answered as it was made.
+    // If the resource has since been deleted, return the original response.
     if (error instanceof AwsError) return undefined;
     throw error;
   });
-  const now = described === undefined ? undefined : answerNow(call, described, kind.set);
+  const now = described === undefined ? undefined : currentResponseFields(call, described, kind.set);
   return now === undefined
     ? known.answer
     : { ...known.answer, document: { name, fields: { ...known.answer.document?.fields, ...now } } };
@@ -99,18 +99,18 @@ function refuseTerminated(world: World, ids: readonly string[]): void {
   }
 }
 
-function answerNow(call: Call, described: XmlObject, set: string): XmlObject | undefined {
+function currentResponseFields(call: Call, described: XmlObject, set: string): XmlObject | undefined {
   const { field } = CREATED[call.action]!;
   if (call.action === 'RunInstances') {
     const instances = itemsOf(described, 'reservationSet').flatMap((each) => itemsOf(each, 'instancesSet'));
     return instances.length === 0 ? undefined : { instancesSet: { item: instances } };
   }
-  const made = itemsOf(described, set)[0];
-  return made === undefined || call.action === 'CopyImage'
+  const created = itemsOf(described, set)[0];
+  return created === undefined || call.action === 'CopyImage'
     ? undefined
     : field === undefined
-      ? made
-      : { [field]: made };
+      ? created
+      : { [field]: created };
 }
 
 const idParameter = (field: string): string => field.charAt(0).toUpperCase() + field.slice(1);

@@ -1,6 +1,7 @@
 /**
- * Enough of CloudFormation for a first `zonewright aws setup`: change sets that create a stack. The emulator's own would put the
- * bucket and the hosted zone where the sandbox does not serve them. Stacks cannot be updated, and a failure is not rolled back.
+ * Implements enough of CloudFormation for a first `zonewright aws setup`: change sets that create a stack. There are no
+ * updates or rollbacks. The emulator's CloudFormation is not used, because it would create the bucket and hosted zone in
+ * the emulator, while the sandbox serves S3 and Route 53 separately.
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/APIReference/API_CreateChangeSet.html
  */
 import { randomUUID } from 'node:crypto';
@@ -76,7 +77,7 @@ class CloudFormation {
       case 'DescribeStackResources':
         return { StackResources: { member: this.#stack(name).resources } };
       default:
-        throw new AwsError('NotImplemented', `The sandbox does not serve ${action}`, 501);
+        throw new AwsError('NotImplemented', `The sandbox does not implement ${action}`, 501);
     }
   }
 
@@ -109,7 +110,7 @@ class CloudFormation {
     const stack = this.#stack(name);
     const template = JSON.parse(body) as Template;
     const { region, credentials } = this.#account;
-    // The SDK writes into the credentials that it is given.
+    // Pass a copy, because the SDK mutates the credentials object.
     const creation = new StackCreation(template, parameters, {
       region,
       endpoint,
@@ -153,7 +154,7 @@ class CloudFormation {
 }
 
 /*
- * Creates the resources of a CloudFormation template, each after those that it refers to.
+ * Evaluates a CloudFormation template and creates its resources in dependency order.
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/intrinsic-function-reference.html
  */
 
@@ -225,7 +226,7 @@ class StackCreation {
       case 'Fn::GetAtt':
         return (await this.create(first as string)).attributes?.[second as string];
       default:
-        throw new Error(`The sandbox does not know the function "${name}"`);
+        throw new Error(`The sandbox does not implement the function "${name}"`);
     }
   }
 }

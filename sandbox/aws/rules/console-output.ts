@@ -1,5 +1,5 @@
 /**
- * What the machine wrote to its console.
+ * Returns the machine's console output.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_GetConsoleOutput.html
  */
 import { ec2Answer, type Rule } from '../proxy/call.ts';

@@ -1,5 +1,5 @@
 /**
- * What is in use is not deleted.
+ * Rejects the deletion of resources that are still in use.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html: DependencyViolation
  */
 import { AwsError, type Rule } from '../proxy/call.ts';
@@ -8,7 +8,7 @@ import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 interface Deletion {
   readonly parameter: string;
-  /** What stands against it, if anything. */
+  /** Returns the error message if something blocks the deletion. */
   readonly blocker: (world: World, id: string) => Promise<string | undefined>;
 }
 

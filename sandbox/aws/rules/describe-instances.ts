@@ -1,5 +1,5 @@
 /**
- * Instances as they really are: state, image and launch facts are the front's, and so are filters on them.
+ * Reports and filters instances by the proxy's state, image and launch data instead of the emulator's.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstances.html
  */
 import { STATE_CODES, type InstanceRecord } from '../ec2/instance-record.ts';
@@ -17,7 +17,7 @@ import {
 import type { World } from '../proxy/world.ts';
 import { itemsOf } from '../proxy/xml.ts';
 
-/** Filters that the emulator would answer from its own idea of an instance. */
+/** Filters that the proxy evaluates itself, because the emulator's values are wrong. */
 const OWN_FILTERS: Readonly<Record<string, (record: InstanceRecord) => string>> = {
   'instance-state-name': (record) => record.state,
   'instance-state-code': (record) => STATE_CODES[record.state],
@@ -27,11 +27,11 @@ const OWN_FILTERS: Readonly<Record<string, (record: InstanceRecord) => string>> 
   'state-reason-code': (record) => record.reason?.code ?? '',
 };
 
-/** Filters on what a terminated instance no longer has. */
-const OF_THE_LIVING = /^(vpc-id|subnet-id|private-ip-address|network-interface|instance\.group)/;
+/** Filters on attributes that a terminated instance no longer has. */
+const LIVE_ONLY_FILTERS = /^(vpc-id|subnet-id|private-ip-address|network-interface|instance\.group)/;
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/monitoring-system-instance-status-check.html */
-const UNREACHED = { status: 'impaired', details: { item: [{ name: 'reachability', status: 'failed' }] } };
+const UNREACHABLE = { status: 'impaired', details: { item: [{ name: 'reachability', status: 'failed' }] } };
 
 export function describeInstances(world: World): Rule {
   return {
@@ -47,14 +47,17 @@ export function describeInstances(world: World): Rule {
       const wanted = (id: unknown): boolean => {
         const record = world.instances.get(String(id));
         if (record === undefined || !stillSeen(world, record)) return false;
-        return own.every((filter) => holds(filter, record)) && !(living && record.state === 'terminated');
+        return (
+          own.every((filter) => matchesOwnFilter(filter, record)) &&
+          !(living && record.state === 'terminated')
+        );
       };
       if (call.action === 'DescribeInstanceStatus') {
         const statuses = itemsOf(fields, 'instanceStatusSet').filter((each) => wanted(each['instanceId']));
         for (const status of statuses) {
           const record = world.instances.get(String(status['instanceId']))!;
           status['instanceState'] = stateXml(record);
-          if (record.isCutOff && record.state === 'running') status['instanceStatus'] = UNREACHED;
+          if (record.isCutOff && record.state === 'running') status['instanceStatus'] = UNREACHABLE;
         }
         const shown = statuses.filter(
           (each) => all || world.instances.get(String(each['instanceId']))?.state === 'running',
@@ -75,7 +78,7 @@ export function describeInstances(world: World): Rule {
   };
 }
 
-/** The record behind an id. @throws {AwsError} where there is none, or none any more */
+/** Looks up an instance. @throws {AwsError} if it does not exist or is no longer listed */
 export function requireInstance(world: World, id: string): InstanceRecord {
   const record = world.instances.get(id);
   if (record !== undefined && stillSeen(world, record)) return record;
@@ -90,10 +93,10 @@ function takeFilters(call: Call): { own: Filter[]; living: boolean } {
       call.params,
       filters.filter(({ name }) => !(name in OWN_FILTERS)),
     );
-  return { own, living: filters.some(({ name }) => OF_THE_LIVING.test(name)) };
+  return { own, living: filters.some(({ name }) => LIVE_ONLY_FILTERS.test(name)) };
 }
 
-function holds(filter: Filter, record: InstanceRecord): boolean {
+function matchesOwnFilter(filter: Filter, record: InstanceRecord): boolean {
   const value = OWN_FILTERS[filter.name]!(record);
   return filter.values.some((pattern) => matchesPattern(pattern, value));
 }

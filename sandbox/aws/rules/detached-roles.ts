@@ -1,5 +1,5 @@
 /**
- * IAM is eventually consistent with itself, too: a role that was just taken from its instance profile is still in use.
+ * Simulates IAM's eventual consistency: a role that was just removed from its instance profile still counts as in use.
  * https://docs.aws.amazon.com/IAM/latest/APIReference/API_DeleteRole.html: DeleteConflict
  */
 import { AwsError, type Rule } from '../proxy/call.ts';

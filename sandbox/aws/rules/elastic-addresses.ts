@@ -1,5 +1,5 @@
 /**
- * Elastic IPs come from the sandbox's own block, move as a whole, and are not let go while in use.
+ * Allocates Elastic IPs from the sandbox's address block, reassociates them cleanly, and rejects releasing one in use.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AllocateAddress.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AssociateAddress.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ReleaseAddress.html
@@ -39,7 +39,7 @@ export function elasticAddresses(world: World): Rule {
   };
 }
 
-/** The emulator would leave traces of an address's old place, and of an interface's old address. */
+/** Disassociates first, or the emulator would keep the address's old association and the interface's old address. */
 async function associate(world: World, call: Call, next: Next): Promise<Answer> {
   const { params } = call;
   const address = await requireAddress(world, call);
@@ -58,7 +58,7 @@ async function associate(world: World, call: Call, next: Next): Promise<Answer> 
     const AssociationId = textOf(each, 'associationId');
     if (AssociationId !== undefined) await world.emulator.ec2('DisassociateAddress', { AssociationId });
   }
-  // Of an instance's first interface, the emulator shows the instance only when it is told of that.
+  // For a primary interface, the emulator reports the instance only if the request names the instance.
   const record = world.instances.all.find(
     (each) => each.interfaceId === interfaceId && each.state !== 'terminated',
   );

@@ -1,5 +1,5 @@
 /**
- * Who am I, and who may I become.
+ * Implements STS GetCallerIdentity and AssumeRole.
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_GetCallerIdentity.html
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html
  */
@@ -14,7 +14,7 @@ export function identities(world: World): Rule {
     async apply(call) {
       const { arn, userId } = call.identity;
       if (call.action === 'GetCallerIdentity') {
-        return stsAnswer(call, { Arn: arn, UserId: userId, Account: world.accountId });
+        return stsResponse(call, { Arn: arn, UserId: userId, Account: world.accountId });
       }
       return assumeRole(world, call);
     },
@@ -34,7 +34,7 @@ async function assumeRole(world: World, call: Call): Promise<Answer> {
     seconds,
   );
   const arn = `arn:aws:sts::${world.accountId}:assumed-role/${roleName}/${sessionName}`;
-  return stsAnswer(call, {
+  return stsResponse(call, {
     AssumedRoleUser: { Arn: arn, AssumedRoleId: `${id}:${sessionName}` },
     Credentials: {
       AccessKeyId: accessKeyId,
@@ -45,7 +45,7 @@ async function assumeRole(world: World, call: Call): Promise<Answer> {
   });
 }
 
-function stsAnswer(call: Call, result: XmlObject): Answer {
+function stsResponse(call: Call, result: XmlObject): Answer {
   const fields = {
     '@xmlns': 'https://sts.amazonaws.com/doc/2011-06-15/',
     [`${call.action}Result`]: result,

@@ -1,5 +1,5 @@
 /**
- * Tags of images and snapshots, which the front keeps, among those that the emulator keeps.
+ * Handles tags on images and snapshots, which the proxy stores, and merges them with the emulator's tags.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateTags.html
  */
 import {
@@ -42,7 +42,7 @@ async function change(world: World, call: Call, next: Next): Promise<Answer> {
       const key = tag.get('Key') ?? '';
       const value = tag.get('Value');
       if (call.action === 'CreateTags') resource.tags[key] = value ?? '';
-      // A tag is deleted whatever its value, unless one is named.
+      // DeleteTags ignores the tag's value unless the request specifies one.
       else if (value === undefined || resource.tags[key] === value) delete resource.tags[key];
     }
   }
@@ -68,10 +68,10 @@ async function describe(world: World, call: Call, next: Next): Promise<Answer> {
     }
   }
   const matching = own.filter((tag) =>
-    filters.every((filter) => filter.values.some((pattern) => holds(filter.name, pattern, tag))),
+    filters.every((filter) => filter.values.some((pattern) => matchesTagFilter(filter.name, pattern, tag))),
   );
   const fields = answer.document!.fields;
-  // The emulator has names of its own for some types.
+  // The emulator uses nonstandard names for some resource types.
   const others = itemsOf(fields, 'tagSet').map((tag) => {
     const kind = kindOfId(String(tag['resourceId']));
     return kind === undefined ? tag : { ...tag, resourceType: kind.resourceType };
@@ -80,7 +80,7 @@ async function describe(world: World, call: Call, next: Next): Promise<Answer> {
   return answer;
 }
 
-function holds(name: string, pattern: string, tag: XmlObject): boolean {
+function matchesTagFilter(name: string, pattern: string, tag: XmlObject): boolean {
   const names: Readonly<Record<string, string>> = {
     'resource-id': 'resourceId',
     'resource-type': 'resourceType',

@@ -1,5 +1,5 @@
 /**
- * Images: made of stopped instances' disks or of snapshots, named once, described as they were made.
+ * Implements the AMI calls. Images are created from an instance's disk or from a snapshot, and their names are unique.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateImage.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RegisterImage.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CopyImage.html
@@ -43,7 +43,7 @@ async function createImage(world: World, call: Call): Promise<Answer> {
   if (record.state === 'running' && call.params.get('NoReboot') === 'true') {
     throw new AwsError(
       'UnsupportedOperation',
-      'The sandbox takes no image of a running machine: stop it, or leave NoReboot out',
+      'The sandbox cannot create an image of a running instance with NoReboot: stop the instance or omit NoReboot',
     );
   }
   const found = await world.read('DescribeInstances', { 'InstanceId.1': record.id });
@@ -72,7 +72,7 @@ function registerImage(world: World, call: Call): Answer {
   if (snapshot.layers.length === 0) {
     throw new AwsError(
       'InvalidParameterValue',
-      `Snapshot "${snapshotId}" holds no root volume of an instance`,
+      `Snapshot "${snapshotId}" is not a snapshot of an instance's root volume`,
     );
   }
   const image = newImage(world, call, snapshot, { id: newId('ami-'), name });
@@ -95,7 +95,7 @@ function copyImage(world: World, call: Call): Answer {
     ...(kmsKeyId === null ? {} : { kmsKeyId }),
   });
   const image = newImage(world, call, snapshot, { id, name });
-  // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ami-copy-steps.html: tags go along only when asked for.
+  // Tags are copied only on request: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ami-copy-steps.html
   const tags = call.params.get('CopyImageTags') === 'true' ? { ...source.tags, ...image.tags } : image.tags;
   const imds = source.imdsSupport === undefined ? {} : { imdsSupport: source.imdsSupport };
   world.images.addImage({

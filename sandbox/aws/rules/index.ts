@@ -1,4 +1,4 @@
-/** Every rule, outermost first: a call passes down the list, its answer back up. */
+/** All rules, outermost first. A call passes down the list, and its response passes back up. */
 import type { Rule } from '../proxy/call.ts';
 import type { World } from '../proxy/world.ts';
 import { clientTokens } from './client-tokens.ts';

@@ -1,5 +1,5 @@
 /**
- * Attributes that live in two places: on the instance, and on its interface or in the front's record.
+ * Keeps instance attributes in sync with their copies on the primary network interface and in the proxy's record.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_ModifyInstanceAttribute.html
  */
 import { AwsError, ec2Answer, listOf, type Rule } from '../proxy/call.ts';

@@ -1,5 +1,5 @@
 /**
- * IAM is eventually consistent: RunInstances does not see a new profile, or one that just got its role, for a while.
+ * Simulates IAM's eventual consistency: RunInstances briefly rejects an instance profile that is new or just got its role.
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/troubleshoot_general.html#troubleshoot_general_eventual-consistency
  */
 import { AwsError, type Rule } from '../proxy/call.ts';
@@ -21,7 +21,7 @@ export function instanceProfiles(world: World): Rule {
       if (given === null) return next(call);
       const name = given.split('/').at(-1) ?? '';
       const age = Date.now() - (changedAt.get(name) ?? 0);
-      if (age < world.delays.iamMs || !(await hasRole(world, name))) throw unseen(given);
+      if (age < world.delays.iamMs || !(await hasRole(world, name))) throw invalidProfileError(given);
       return next(call);
     },
   };
@@ -37,7 +37,7 @@ async function hasRole(world: World, name: string): Promise<boolean> {
   }
 }
 
-function unseen(given: string): AwsError {
+function invalidProfileError(given: string): AwsError {
   const [field, noun] = given.startsWith('arn:') ? ['arn', 'ARN'] : ['name', 'name'];
   const parameter = `parameter iamInstanceProfile.${field}`;
   return new AwsError(

@@ -1,5 +1,5 @@
 /**
- * Start, stop, reboot, terminate: the answer comes at once, the machine follows.
+ * Starts, stops, reboots and terminates instances. The call returns immediately, and the machine changes state afterwards.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ec2-instance-lifecycle.html
  */
 import type { InstanceRecord, InstanceState } from '../ec2/instance-record.ts';
@@ -11,10 +11,10 @@ import { requireInstance } from './describe-instances.ts';
 
 interface Transition {
   readonly from: readonly InstanceState[];
-  /** States in which there is nothing to do. */
+  /** States in which the call is a no-op. */
   readonly idle: readonly InstanceState[];
   readonly verb: string;
-  readonly act: (world: World, record: InstanceRecord, call: Call) => Promise<void> | void;
+  readonly run: (world: World, record: InstanceRecord, call: Call) => Promise<void> | void;
 }
 
 const TRANSITIONS: Readonly<Record<string, Transition>> = {
@@ -22,7 +22,7 @@ const TRANSITIONS: Readonly<Record<string, Transition>> = {
     from: ['stopped'],
     idle: ['pending', 'running'],
     verb: 'started',
-    act: async (world, record) => {
+    run: async (world, record) => {
       await world.emulator.ec2('StartInstances', { 'InstanceId.1': record.id });
       world.instances.start(record);
     },
@@ -31,7 +31,7 @@ const TRANSITIONS: Readonly<Record<string, Transition>> = {
     from: ['pending', 'running'],
     idle: ['stopping', 'stopped'],
     verb: 'stopped',
-    act: async (world, record, call) => {
+    run: async (world, record, call) => {
       await world.emulator.ec2('StopInstances', { 'InstanceId.1': record.id });
       world.instances.stop(record, call.params.get('Force') === 'true');
     },
@@ -40,13 +40,13 @@ const TRANSITIONS: Readonly<Record<string, Transition>> = {
     from: ['pending', 'running'],
     idle: [],
     verb: 'rebooted',
-    act: (world, record) => world.instances.reboot(record),
+    run: (world, record) => world.instances.reboot(record),
   },
   TerminateInstances: {
     from: ['pending', 'running', 'stopping', 'stopped'],
     idle: ['shutting-down', 'terminated'],
     verb: 'terminated',
-    act: (world, record) => world.instances.terminate(record),
+    run: (world, record) => world.instances.terminate(record),
   },
 };
 
@@ -59,11 +59,11 @@ export function instanceStates(world: World): Rule {
       const records = listOf(call.params, 'InstanceId').map((id) => requireInstance(world, id));
       if (records.length === 0)
         throw new AwsError('MissingParameter', 'The request must contain the parameter InstanceId');
-      for (const record of records) await refuse(world, call, transition, record);
+      for (const record of records) await checkTransition(world, call, transition, record);
       const items = [];
       for (const record of records) {
         const previousState = stateXml(record);
-        if (transition.from.includes(record.state)) await transition.act(world, record, call);
+        if (transition.from.includes(record.state)) await transition.run(world, record, call);
         items.push({ instanceId: record.id, currentState: stateXml(record), previousState });
       }
       return ec2Answer(
@@ -74,7 +74,7 @@ export function instanceStates(world: World): Rule {
   };
 }
 
-async function refuse(
+async function checkTransition(
   world: World,
   call: Call,
   transition: Transition,

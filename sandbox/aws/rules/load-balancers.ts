@@ -1,5 +1,5 @@
 /**
- * Network load balancers that carry connections: provisioned in their time, with targets that are checked and drained.
+ * Network load balancers that forward real connections, with a provisioning delay, health checks and target draining.
  * https://docs.aws.amazon.com/elasticloadbalancing/latest/APIReference/API_CreateLoadBalancer.html
  */
 import { Balancers } from '../ec2/balancers.ts';
@@ -42,12 +42,13 @@ export function loadBalancers(world: World): Rule {
 }
 
 /**
- * EC2 lists the addresses of load balancers with the account's own. They have no tags, and no filter that zonewright uses matches them.
+ * EC2 lists load balancer addresses along with the account's Elastic IPs. They have no tags, and they match none of the
+ * filters that zonewright uses.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Address.html
  */
 function withManagedAddresses(balancers: Balancers, { params, identity }: Call, answer: Answer): Answer {
   const isFiltered = [...params.keys()].some((key) => /^(Filter|AllocationId|PublicIp)\./.test(key));
-  // The sandbox's own reads count what a quota counts.
+  // Internal reads skip these addresses, because they do not count towards the Elastic IP quota.
   if (isFiltered || identity.arn === 'internal' || answer.document === undefined) return answer;
   const { fields } = answer.document;
   const managed = balancers.addresses.map((publicIp) => ({ publicIp, domain: 'vpc', serviceManaged: 'nlb' }));
@@ -64,7 +65,7 @@ async function change(world: World, balancers: Balancers, call: Call, next: Next
   if (action === 'DeleteLoadBalancer')
     balancers
       .remove(params.get('LoadBalancerArn') ?? '')
-      .catch((error: unknown) => console.error('Cannot follow a load balancer', error));
+      .catch((error: unknown) => console.error('Cannot remove a load balancer', error));
   if (action.endsWith('Targets')) {
     const addresses = structuresOf(params, 'Targets.member').map((target) => target.get('Id') ?? '');
     balancers.setTargets(params.get('TargetGroupArn') ?? '', addresses, action === 'RegisterTargets');

@@ -1,5 +1,5 @@
 /**
- * NAT gateways take time, need an internet gateway, and let go of address and interface when they are deleted.
+ * NAT gateways change state after a delay, require an internet gateway, and free their address and interface on deletion.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateNatGateway.html
  * https://docs.aws.amazon.com/vpc/latest/userguide/nat-gateway-troubleshooting.html
  */
@@ -30,7 +30,7 @@ export function natGateways(world: World): Rule {
       if (call.action === 'DeleteNatGateway') return remove(world, call);
       const filters = filtersOf(call.params);
       const states = filters.filter(({ name }) => name === 'state').flatMap(({ values }) => values);
-      // The emulator knows neither its states nor filters by tag.
+      // The emulator cannot filter by state or by tag, so the proxy does.
       const tagged = filters.filter(({ name }) => name.startsWith('tag:'));
       if (states.length + tagged.length > 0)
         setFilters(
@@ -39,36 +39,39 @@ export function natGateways(world: World): Rule {
         );
       const answer = await next(call);
       const fields = answer.document?.fields ?? {};
-      const seen = itemsOf(fields, 'natGatewaySet').filter((nat) => {
+      const listed = itemsOf(fields, 'natGatewaySet').filter((nat) => {
         const record = world.natGateways.get(String(nat['natGatewayId']));
         if (record === undefined || Date.now() - (record.deletedAt ?? Date.now()) > DELETED_SEEN_MS)
           return false;
-        if (!tagged.every((filter) => bears(nat, filter))) return false;
+        if (!tagged.every((filter) => matchesTagFilter(nat, filter))) return false;
         return states.length === 0 || states.some((state) => matchesPattern(state, record.state));
       });
-      refuseUnseen(call, seen);
-      for (const nat of seen) present(world, nat);
-      fields['natGatewaySet'] = { item: world.natGateways.correct(seen) as XmlObject[] };
+      rejectMissingIds(call, listed);
+      for (const nat of listed) correctDescription(world, nat);
+      fields['natGatewaySet'] = { item: world.natGateways.correct(listed) as XmlObject[] };
       return answer;
     },
   };
 }
 
-function bears(nat: XmlObject, { name, values }: { name: string; values: readonly string[] }): boolean {
+function matchesTagFilter(
+  nat: XmlObject,
+  { name, values }: { name: string; values: readonly string[] },
+): boolean {
   const key = name.slice('tag:'.length);
   const tag = itemsOf(nat, 'tagSet').find((each) => textOf(each, 'key') === key);
   return tag !== undefined && values.some((value) => matchesPattern(value, textOf(tag, 'value') ?? ''));
 }
 
-function refuseUnseen(call: Call, seen: readonly XmlObject[]): void {
+function rejectMissingIds(call: Call, listed: readonly XmlObject[]): void {
   for (const [key, id] of call.params) {
-    if (!/^NatGatewayId\.\d+$/.test(key) || seen.some((nat) => nat['natGatewayId'] === id)) continue;
+    if (!/^NatGatewayId\.\d+$/.test(key) || listed.some((nat) => nat['natGatewayId'] === id)) continue;
     const filtered = [...call.params.keys()].some((name) => name.startsWith('Filter.'));
     if (!filtered) throw new AwsError('NatGatewayNotFound', `NAT gateway ${id} was not found`);
   }
 }
 
-function present(world: World, nat: XmlObject): void {
+function correctDescription(world: World, nat: XmlObject): void {
   const record = world.natGateways.get(String(nat['natGatewayId']));
   if (record === undefined) return;
   nat['state'] = record.state;
@@ -105,11 +108,11 @@ async function create(world: World, call: Call, next: Next): Promise<Answer> {
     state: 'pending',
   };
   world.natGateways.add(record);
-  later(world, async () => {
+  afterDelay(world, async () => {
     record.state = failure === undefined ? 'available' : 'failed';
     if (failure !== undefined) await release(world, record);
   });
-  present(world, nat);
+  correctDescription(world, nat);
   const document = answer.document!;
   return { ...answer, document: { ...document, fields: world.natGateways.correct(document.fields) } };
 }
@@ -131,7 +134,7 @@ async function remove(world: World, call: Call): Promise<Answer> {
   if (record === undefined) throw new AwsError('NatGatewayNotFound', `NAT gateway ${id} was not found`);
   if (record.state !== 'deleting' && record.state !== 'deleted') {
     record.state = 'deleting';
-    later(world, async () => {
+    afterDelay(world, async () => {
       record.state = 'deleted';
       record.deletedAt = Date.now();
       await world.emulator.ec2('DeleteNatGateway', { NatGatewayId: id });
@@ -146,7 +149,7 @@ async function remove(world: World, call: Call): Promise<Answer> {
   };
 }
 
-/** Gives the gateway's address and interface back. */
+/** Disassociates the gateway's Elastic IP and deletes its network interface. */
 async function release(world: World, record: NatRecord): Promise<void> {
   const found = await world.emulator.ec2('DescribeAddresses', {
     'Filter.1.Name': 'network-interface-id',
@@ -163,13 +166,13 @@ async function release(world: World, record: NatRecord): Promise<void> {
     });
 }
 
-function later(world: World, change: () => Promise<void>): void {
+function afterDelay(world: World, change: () => Promise<void>): void {
   const timer = setTimeout(() => {
     const changing = world.ec2Lock(async () => {
       await change();
       await world.mirror.apply();
     });
-    changing.catch((error: unknown) => console.error('Cannot follow a NAT gateway', error));
+    changing.catch((error: unknown) => console.error('Cannot update a NAT gateway', error));
   }, world.delays.natMs);
   timer.unref();
 }

@@ -1,5 +1,5 @@
 /**
- * Interfaces: free addresses only, and detached from instances that are gone.
+ * Gives new network interfaces only free addresses, and reports the interfaces of terminated instances as detached.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateNetworkInterface.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteNetworkInterface.html
  */
@@ -29,13 +29,13 @@ export function networkInterfaces(world: World): Rule {
       }
       const answer = await next(call);
       const document = answer.document!;
-      for (const each of itemsOf(document.fields, 'networkInterfaceSet')) present(world, each);
+      for (const each of itemsOf(document.fields, 'networkInterfaceSet')) correctDescription(world, each);
       return { ...answer, document: { ...document, fields: world.natGateways.correct(document.fields) } };
     },
   };
 }
 
-function present(world: World, each: XmlObject): void {
+function correctDescription(world: World, each: XmlObject): void {
   const id = textOf(each, 'networkInterfaceId') ?? '';
   const nat = world.natGateways.all.find(({ interfaceId }) => interfaceId === id);
   if (nat !== undefined) {

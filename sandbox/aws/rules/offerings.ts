@@ -1,5 +1,5 @@
 /**
- * Not every account has every availability zone, nor every zone each instance type.
+ * Hides the availability zones and instance type offerings that the profile marks as unavailable.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstanceTypeOfferings.html
  */
 import { AwsError, type Rule } from '../proxy/call.ts';
@@ -14,7 +14,7 @@ export function offerings({ profile, region }: World): Rule {
     actions: ['ec2:DescribeAvailabilityZones', 'ec2:DescribeInstanceTypeOfferings', 'ec2:CreateSubnet'],
     async apply(call, next) {
       if (call.action === 'CreateSubnet') {
-        // The emulator would draw one, and with it what can be launched there.
+        // The emulator would pick a random availability zone, which would make the offered instance types random too.
         const first = ['a', 'b'].map((letter) => region + letter).find((zone) => !isClosed(zone)) ?? '';
         const zone = call.params.get('AvailabilityZone') ?? first;
         call.params.set('AvailabilityZone', zone);
@@ -26,12 +26,12 @@ export function offerings({ profile, region }: World): Rule {
       const fields = answer.document?.fields ?? {};
       const set =
         call.action === 'DescribeAvailabilityZones' ? 'availabilityZoneInfo' : 'instanceTypeOfferingSet';
-      const there = itemsOf(fields, set).filter((each) => {
+      const available = itemsOf(fields, set).filter((each) => {
         const zone = textOf(each, 'zoneName') ?? textOf(each, 'location') ?? '';
         const type = textOf(each, 'instanceType') ?? '';
         return !isClosed(zone) && profile.notOffered[zone.at(-1) ?? '']?.test(type) !== true;
       });
-      fields[set] = { item: there };
+      fields[set] = { item: available };
       return answer;
     },
   };

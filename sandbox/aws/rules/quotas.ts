@@ -1,5 +1,5 @@
 /**
- * An account has no more than AWS lets it have. vCPUs are counted by launches.
+ * Enforces the quotas on VPCs, Elastic IPs and routes. The RunInstances rule enforces the vCPU quota.
  * https://docs.aws.amazon.com/vpc/latest/userguide/amazon-vpc-limits.html
  */
 import { AwsError, type Rule } from '../proxy/call.ts';
@@ -9,7 +9,7 @@ import { itemsOf } from '../proxy/xml.ts';
 
 interface Counted {
   readonly quota: keyof Quotas;
-  readonly there: (world: World, params: URLSearchParams) => Promise<readonly unknown[]>;
+  readonly listExisting: (world: World, params: URLSearchParams) => Promise<readonly unknown[]>;
   readonly code: string;
   readonly things: string;
 }
@@ -19,19 +19,19 @@ const COUNTED: Readonly<Record<string, Counted>> = {
     quota: 'vpcs',
     code: 'VpcLimitExceeded',
     things: 'VPCs',
-    there: async ({ read }) => itemsOf(await read('DescribeVpcs'), 'vpcSet'),
+    listExisting: async ({ read }) => itemsOf(await read('DescribeVpcs'), 'vpcSet'),
   },
   AllocateAddress: {
     quota: 'addresses',
     code: 'AddressLimitExceeded',
     things: 'addresses',
-    there: async ({ read }) => itemsOf(await read('DescribeAddresses'), 'addressesSet'),
+    listExisting: async ({ read }) => itemsOf(await read('DescribeAddresses'), 'addressesSet'),
   },
   CreateRoute: {
     quota: 'routes',
     code: 'RouteLimitExceeded',
     things: 'routes',
-    there: async ({ read }, params) => {
+    listExisting: async ({ read }, params) => {
       const found = await read('DescribeRouteTables', { 'RouteTableId.1': params.get('RouteTableId') ?? '' });
       return itemsOf(itemsOf(found, 'routeTableSet')[0], 'routeSet').filter(
         (one) => one['gatewayId'] !== 'local',
@@ -45,9 +45,9 @@ export function quotas(world: World): Rule {
     name: 'quotas',
     actions: Object.keys(COUNTED).map((action) => `ec2:${action}`),
     async apply(call, next) {
-      const { quota, there, code, things } = COUNTED[call.action]!;
+      const { quota, listExisting, code, things } = COUNTED[call.action]!;
       if (world.quotas[quota] >= MANY) return next(call);
-      if ((await there(world, call.params)).length < world.quotas[quota]) return next(call);
+      if ((await listExisting(world, call.params)).length < world.quotas[quota]) return next(call);
       throw new AwsError(code, `The maximum number of ${things} has been reached.`);
     },
   };

@@ -1,5 +1,5 @@
 /**
- * Too many requests are refused: EC2 counts each API for itself, Route 53 all of an account's together.
+ * Throttles requests. EC2 limits each action separately, while Route 53 has one limit for the whole account.
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
  * https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DNSLimitations.html#limits-api-requests
  */
@@ -9,8 +9,8 @@ import { RequestBudgets, type Budget } from '../proxy/request-budget.ts';
 import type { World } from '../proxy/world.ts';
 
 const ROUTE53: Budget = { capacity: 5, perSecond: 5 };
-const LOOKS: Budget = { capacity: 100, perSecond: 20 };
-const CHANGES: Budget = { capacity: 50, perSecond: 5 };
+const READS: Budget = { capacity: 100, perSecond: 20 };
+const MUTATIONS: Budget = { capacity: 50, perSecond: 5 };
 const LAUNCHES: Budget = { capacity: 5, perSecond: 2 };
 
 export function requestRates({ profile: { requestRates: rates } }: World): Rule {
@@ -19,7 +19,7 @@ export function requestRates({ profile: { requestRates: rates } }: World): Rule 
     name: 'request-rates',
     actions: rates === undefined ? [] : ['ec2:*', 'route53:*'],
     async apply(call, next) {
-      // The front itself looks as often as it likes.
+      // The proxy's own reads are never throttled.
       if (call.id === 'internal') return next(call);
       const [api, budget] =
         call.service === 'route53'
@@ -34,4 +34,4 @@ export function requestRates({ profile: { requestRates: rates } }: World): Rule 
 }
 
 const ec2Budget = (action: string): Budget =>
-  action === 'RunInstances' ? LAUNCHES : isRead(action) ? LOOKS : CHANGES;
+  action === 'RunInstances' ? LAUNCHES : isRead(action) ? READS : MUTATIONS;

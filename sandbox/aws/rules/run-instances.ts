@@ -1,5 +1,5 @@
 /**
- * Launches: what AWS checks first, the emulator's record, then a machine.
+ * Implements RunInstances: validates the request as AWS does, creates the emulator's record, then boots a machine.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RunInstances.html
  */
 import { claimAddress, freeElasticAddress } from '../ec2/addresses.ts';
@@ -20,7 +20,7 @@ import type { World } from '../proxy/world.ts';
 import { itemsOf, objectOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html: limit of the raw data. */
-const MOST_USER_DATA = 16 * 1024;
+const MAX_USER_DATA_BYTES = 16 * 1024;
 
 export function runInstances(world: World): Rule {
   return {
@@ -65,8 +65,8 @@ async function templateImage(world: World, call: Call): Promise<string | undefin
 
 function refuseLongUserData(call: Call): void {
   const size = Buffer.from(call.params.get('UserData') ?? '', 'base64').length;
-  if (size <= MOST_USER_DATA) return;
-  throw new AwsError('InvalidParameterValue', `User data is limited to ${MOST_USER_DATA} bytes`);
+  if (size <= MAX_USER_DATA_BYTES) return;
+  throw new AwsError('InvalidParameterValue', `User data is limited to ${MAX_USER_DATA_BYTES} bytes`);
 }
 
 async function launchOne(world: World, original: Call, next: Next, image: StoredImage): Promise<XmlObject> {
@@ -77,7 +77,7 @@ async function launchOne(world: World, original: Call, next: Next, image: Stored
   const nicGiven = params.has('NetworkInterface.1.NetworkInterfaceId');
   await (nicGiven ? placeByInterface(world, params) : placeInSubnet(world, params));
   await refuseForeignGroups(world, params);
-  const { vCpus, disks } = await claimType(world, params, image);
+  const { vCpus, disks } = await checkInstanceType(world, params, image);
   const encrypted = rootDevice(params, image);
   const wantsPublic = original.params.get('NetworkInterface.1.AssociatePublicIpAddress') === 'true';
   const publicIp = wantsPublic ? await freeElasticAddress(world) : undefined;
@@ -133,22 +133,20 @@ async function tagInterface(world: World, params: URLSearchParams, interfaceId: 
   await world.emulator.ec2('CreateTags', { 'ResourceId.1': interfaceId, ...Object.fromEntries(named) });
 }
 
-// Volumes that a launch asks for.
-
-/** Writes the root volume's mapping out in full; answers whether it is encrypted. */
+/** Fills in the defaults of the root volume's block device mapping. Returns whether the volume is encrypted. */
 function rootDevice(params: URLSearchParams, image: StoredImage): boolean {
   const mappings = structuresOf(params, 'BlockDeviceMapping');
   if (!mappings.some((each) => each.get('DeviceName') === image.rootDeviceName)) {
     mappings.unshift(new Map([['DeviceName', image.rootDeviceName]]));
   }
   let encrypted = image.encrypted;
-  const made = ['Ebs.VolumeSize', 'Ebs.SnapshotId', 'NoDevice', 'VirtualName'];
+  const volumeFields = ['Ebs.VolumeSize', 'Ebs.SnapshotId', 'NoDevice', 'VirtualName'];
   for (const mapping of mappings) {
     if (mapping.get('DeviceName') === image.rootDeviceName) continue;
-    if (made.some((name) => mapping.has(name)))
+    if (volumeFields.some((name) => mapping.has(name)))
       throw new AwsError(
         'Unsupported',
-        'The sandbox launches machines with their root volume: attach one that is there to an instance that runs',
+        'The sandbox launches instances with a root volume only: create other volumes separately and attach them after launch',
       );
     throw new AwsError('MissingParameter', 'The request must contain the parameter size or snapshotId');
   }
@@ -163,21 +161,24 @@ function rootDevice(params: URLSearchParams, image: StoredImage): boolean {
       mapping.set('Ebs.Encrypted', String(encrypted));
       mapping.delete('Ebs.SnapshotId');
     }
-    // Volumes beside the root's stay by themselves: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/preserving-volumes-on-termination.html
-    const goes = String(mapping.get('DeviceName') === image.rootDeviceName);
-    const values = new Map([['Ebs.VolumeSize', ROOT_GIB], ['Ebs.DeleteOnTermination', goes], ...mapping]);
-    // The emulator loses the IOPS, and then refuses types that must have some.
+    // By default only the root volume is deleted on termination:
+    // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/preserving-volumes-on-termination.html
+    const deleteOnTermination = String(mapping.get('DeviceName') === image.rootDeviceName);
+    const values = new Map([
+      ['Ebs.VolumeSize', ROOT_GIB],
+      ['Ebs.DeleteOnTermination', deleteOnTermination],
+      ...mapping,
+    ]);
+    // The emulator drops the IOPS parameter and then rejects volume types that require it.
     if (values.get('Ebs.VolumeType')?.startsWith('io') === true) values.delete('Ebs.VolumeType');
     for (const [name, value] of values) params.set(`BlockDeviceMapping.${i + 1}.${name}`, value);
   });
   return encrypted;
 }
 
-// Where a launched instance comes to lie: subnet, address, interface and security groups.
-
 /**
- * Writes the launch as one with an interface of its own, whose address is chosen or checked here: the emulator
- * knows only some of the addresses in use, and would not give this one back.
+ * Rewrites the request to use an explicit network interface, with an address that the proxy picks or validates. The
+ * emulator tracks only some of the addresses in use, and would otherwise never release this one.
  */
 async function placeInSubnet(world: World, params: URLSearchParams): Promise<void> {
   const nic = 'NetworkInterface.1.';
@@ -199,7 +200,7 @@ async function placeInSubnet(world: World, params: URLSearchParams): Promise<voi
   if (!params.has(`${nic}DeleteOnTermination`)) params.set(`${nic}DeleteOnTermination`, 'true');
 }
 
-/** An interface that is there already decides the Availability Zone. */
+/** An existing network interface determines the availability zone. */
 async function placeByInterface(world: World, params: URLSearchParams): Promise<void> {
   const id = params.get('NetworkInterface.1.NetworkInterfaceId') ?? '';
   const found = await world.read('DescribeNetworkInterfaces', { 'NetworkInterfaceId.1': id });
@@ -225,13 +226,14 @@ async function refuseForeignGroups(world: World, params: URLSearchParams): Promi
   throw new AwsError('InvalidParameter', message);
 }
 
-/*
- * Which instance types can be launched: for the image's architecture, where they are offered, within the quota.
+/**
+ * Checks that the instance type matches the image's architecture, is offered in the availability zone and fits the quota.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/troubleshooting-launch.html
+ *
+ * @returns the type's number of vCPUs and instance store volumes
+ * @throws {AwsError} if the type cannot be launched
  */
-
-/** Answers how many vCPUs the machine has, and how many disks. @throws {AwsError} where there can be no such machine */
-async function claimType(world: World, params: URLSearchParams, image: StoredImage) {
+async function checkInstanceType(world: World, params: URLSearchParams, image: StoredImage) {
   const type = params.get('InstanceType') ?? 'm1.small';
   const [known] = itemsOf(
     await world.read('DescribeInstanceTypes', { 'InstanceType.1': type }),
@@ -244,7 +246,7 @@ async function claimType(world: World, params: URLSearchParams, image: StoredIma
     const message = `The architecture '${String(architectures)}' of the specified instance type does not match the architecture '${image.architecture}' of the specified AMI.`;
     throw new AwsError('InvalidParameterValue', message);
   }
-  await refuseWhereNotOffered(world, type, await zoneOf(world, params));
+  await checkOffered(world, type, await zoneOf(world, params));
   const vCpus = Number(textOf(known, 'vCpuInfo', 'defaultVCpus') ?? '1');
   const running = world.instances.all.filter(({ state }) => state === 'pending' || state === 'running');
   const used = running.reduce((sum, record) => sum + record.vCpus, 0);
@@ -256,7 +258,7 @@ async function claimType(world: World, params: URLSearchParams, image: StoredIma
   return { vCpus, disks: Number(textOf(disks, 'count') ?? 0) };
 }
 
-/** An interface that is there already decides it, or else the subnet. */
+/** The launch's availability zone: from the placement (set for an existing interface), or else from the subnet. */
 async function zoneOf(world: World, params: URLSearchParams): Promise<string> {
   const zone = params.get('Placement.AvailabilityZone');
   if (zone !== null) return zone;
@@ -265,7 +267,7 @@ async function zoneOf(world: World, params: URLSearchParams): Promise<string> {
   return textOf(itemsOf(found, 'subnetSet')[0], 'availabilityZone') ?? '';
 }
 
-async function refuseWhereNotOffered(world: World, type: string, zone: string): Promise<void> {
+async function checkOffered(world: World, type: string, zone: string): Promise<void> {
   const found = await world.read('DescribeInstanceTypeOfferings', {
     LocationType: 'availability-zone',
     'Filter.1.Name': 'instance-type',

@@ -1,6 +1,6 @@
 /**
- * Whoever adds rules to a group learns all that were added, and whoever takes some away, which. The emulator says the last one, and
- * none.
+ * Returns every rule that an Authorize call added or a Revoke call removed. The emulator returns only the last added
+ * rule and no removed rules.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AuthorizeSecurityGroupIngress.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RevokeSecurityGroupEgress.html
  */
@@ -8,7 +8,7 @@ import type { Rule } from '../proxy/call.ts';
 import type { World } from '../proxy/world.ts';
 import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 
-const SAME = [
+const SHARED_FIELDS = [
   'securityGroupRuleId',
   'groupId',
   'isEgress',
@@ -54,9 +54,9 @@ function without(rules: readonly XmlObject[], others: readonly XmlObject[]): Xml
   return rules.filter((rule) => !known.has(idOf(rule)));
 }
 
-/** It has the id of another group where a rule that is there has a description of it. */
+/** Converts a rule to the revoked-rule format, which has `referencedGroupId` instead of `referencedGroupInfo`. */
 function revoked(rule: XmlObject): XmlObject {
   const referencedGroupId = textOf(rule, 'referencedGroupInfo', 'groupId');
-  const same = Object.entries(rule).filter(([name]) => SAME.includes(name));
+  const same = Object.entries(rule).filter(([name]) => SHARED_FIELDS.includes(name));
   return { ...Object.fromEntries(same), ...(referencedGroupId === undefined ? {} : { referencedGroupId }) };
 }

@@ -1,5 +1,5 @@
 /**
- * What the account may have, as Service Quotas says it.
+ * Reports the account's quotas through the Service Quotas API.
  * https://docs.aws.amazon.com/servicequotas/2019-06-24/apireference/API_GetServiceQuota.html
  */
 import { AwsError, type Rule } from '../proxy/call.ts';

@@ -1,5 +1,5 @@
 /**
- * What a role would be allowed, by the same evaluation that its requests go through.
+ * Implements the IAM policy simulator with the same evaluation that authorizes real requests.
  * https://docs.aws.amazon.com/IAM/latest/APIReference/API_SimulatePrincipalPolicy.html
  */
 import reference from '../iam-actions.json' with { type: 'json' };
@@ -31,7 +31,7 @@ export function simulations(world: World, access: Access): Rule {
           EvalResourceName: resource,
           EvalDecision:
             DECISIONS[
-              takes(action, resource)
+              supportsResource(action, resource)
                 ? await access.simulate(identity, { action, resource }, context)
                 : 'not allowed'
             ],
@@ -52,11 +52,11 @@ export function simulations(world: World, access: Access): Rule {
 
 const ACTIONS: Readonly<Record<string, { readonly resources: readonly string[] }>> = reference;
 
-/** The simulator denies an action on a resource that is not of one of its types, whatever the policies say. */
-const takes = (action: string, resource: string): boolean =>
+/** The simulator denies an action on a resource type that the action does not support, regardless of the policies. */
+const supportsResource = (action: string, resource: string): boolean =>
   resource === '*' || (ACTIONS[action]?.resources.some((type) => matchesPattern(type, resource)) ?? true);
 
-/** The API takes users, groups and roles, and no session of one. */
+/** The API accepts the ARN of a user, group or role, but not of a role session. */
 async function principal({ accountId, emulator }: World, arn: string): Promise<Identity> {
   const [, type, path = ''] = /^arn:aws:iam::\d{12}:(user|role)\/(.+)$/.exec(arn) ?? [];
   const name = path.split('/').at(-1) ?? '';

@@ -1,5 +1,5 @@
 /**
- * Snapshots of root volumes; one in use by an image stays.
+ * Implements snapshots of root volumes. A snapshot that an image uses cannot be deleted.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateSnapshot.html
  * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-deleting-snapshot.html
  */
@@ -32,7 +32,7 @@ async function createSnapshot(world: World, call: Call): Promise<Answer> {
   if (isRoot && record.state !== 'stopped') {
     throw new AwsError(
       'UnsupportedOperation',
-      `The sandbox takes snapshots of stopped machines only: ${record.id} is ${record.state}`,
+      `The sandbox can snapshot the root volume of a stopped instance only: ${record.id} is ${record.state}`,
     );
   }
   const snapshot = newSnapshot(world, call, {

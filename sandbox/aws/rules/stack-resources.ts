@@ -71,9 +71,9 @@ export const STACK_RESOURCES: Readonly<Record<string, Create>> = {
     }),
   'AWS::Route53::HostedZone': ({ Name }, connection) =>
     using(new Route53(connection), async (route53) => {
-      const made = await route53.createHostedZone({ Name: Name as string, CallerReference: randomUUID() });
-      const ref = made.HostedZone?.Id?.replace('/hostedzone/', '') ?? '';
-      return { ref, attributes: { NameServers: made.DelegationSet?.NameServers } };
+      const created = await route53.createHostedZone({ Name: Name as string, CallerReference: randomUUID() });
+      const ref = created.HostedZone?.Id?.replace('/hostedzone/', '') ?? '';
+      return { ref, attributes: { NameServers: created.DelegationSet?.NameServers } };
     }),
   'AWS::IAM::ManagedPolicy': ({ ManagedPolicyName, Path, PolicyDocument }, connection) =>
     using(new IAM(connection), async (iam) => {

@@ -1,5 +1,5 @@
 /**
- * A subnet that goes takes its association with a route table along.
+ * Removes a subnet's route table association when the subnet is deleted.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteSubnet.html
  */
 import type { Rule } from '../proxy/call.ts';

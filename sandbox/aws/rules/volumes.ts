@@ -1,5 +1,5 @@
 /**
- * Volumes that are there by themselves: made and attached in their time, in one availability zone, and never deleted in use.
+ * Standalone EBS volumes. They take time to create and attach, stay in one availability zone, and cannot be deleted in use.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateVolume.html
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AttachVolume.html
  * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-volume-lifecycle.html
@@ -9,7 +9,7 @@ import type { World } from '../proxy/world.ts';
 import { itemsOf, textOf, type XmlObject } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
 
-/** Until when a volume is being created or attached, in milliseconds since 1970. */
+/** Volume id → time (epoch milliseconds) at which its creation or attachment completes. */
 type Busy = Map<string, number>;
 type Handler = (world: World, busy: Busy, call: Call, next: Next) => Promise<Answer>;
 
@@ -20,9 +20,9 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     if (!zones.some((zone) => zone['zoneName'] === name))
       throw new AwsError('InvalidZone.NotFound', `The zone '${name}' does not exist.`);
     const answer = await next(call);
-    const made = answer.document!.fields;
-    busy.set(textOf(made, 'volumeId') ?? '', Date.now() + world.delays.volumeMs);
-    made['status'] = 'creating';
+    const created = answer.document!.fields;
+    busy.set(textOf(created, 'volumeId') ?? '', Date.now() + world.delays.volumeMs);
+    created['status'] = 'creating';
     return answer;
   },
 
@@ -31,7 +31,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const record = requireInstance(world, instanceId);
     const found = await world.read('DescribeVolumes', { 'VolumeId.1': id });
     const volume = itemsOf(found, 'volumeSet')[0]!;
-    await refuse(world, volume, instanceId);
+    await checkAttachable(world, volume, instanceId);
     const answer = await next(call);
     busy.set(id, Date.now() + world.delays.volumeMs);
     const attach = async () => {
@@ -59,7 +59,8 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
 
   DescribeVolumes: async (world, busy, call, next) => {
     const answer = await next(call);
-    for (const volume of itemsOf(answer.document!.fields, 'volumeSet')) present(world, busy, volume);
+    for (const volume of itemsOf(answer.document!.fields, 'volumeSet'))
+      correctDescription(world, busy, volume);
     return answer;
   },
 };
@@ -73,7 +74,7 @@ export function volumes(world: World): Rule {
   };
 }
 
-async function refuse(world: World, volume: XmlObject, instanceId: string): Promise<void> {
+async function checkAttachable(world: World, volume: XmlObject, instanceId: string): Promise<void> {
   const id = textOf(volume, 'volumeId');
   const state = world.instances.get(instanceId)?.state;
   if (state !== 'running' && state !== 'stopped')
@@ -91,7 +92,7 @@ async function refuse(world: World, volume: XmlObject, instanceId: string): Prom
   );
 }
 
-function present(world: World, busy: Busy, volume: XmlObject): void {
+function correctDescription(world: World, busy: Busy, volume: XmlObject): void {
   const isBusy = Date.now() < (busy.get(textOf(volume, 'volumeId') ?? '') ?? 0);
   if (isBusy && volume['status'] === 'available') volume['status'] = 'creating';
   for (const attachment of itemsOf(volume, 'attachmentSet')) {

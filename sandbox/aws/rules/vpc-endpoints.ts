@@ -1,5 +1,5 @@
 /**
- * An endpoint that is gone, or never was, is not deleted: the answer says so, and the request succeeds.
+ * Deleting a missing VPC endpoint is not an error: the request succeeds and lists the id under `unsuccessful`.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteVpcEndpoints.html
  */
 import { deleteParams, ec2Answer, listOf, succeeded, type Rule } from '../proxy/call.ts';
@@ -12,15 +12,15 @@ export function vpcEndpoints(world: World): Rule {
     actions: ['ec2:DeleteVpcEndpoints'],
     async apply(call, next) {
       const known = itemsOf(await world.read('DescribeVpcEndpoints'), 'vpcEndpointSet');
-      const there = known.filter(({ state }) => state !== 'deleted').map((each) => each['vpcEndpointId']);
-      const asked = listOf(call.params, 'VpcEndpointId');
+      const existing = known.filter(({ state }) => state !== 'deleted').map((each) => each['vpcEndpointId']);
+      const requested = listOf(call.params, 'VpcEndpointId');
       deleteParams(call.params, 'VpcEndpointId');
-      const deleted = asked.filter((id) => there.includes(id));
+      const deleted = requested.filter((id) => existing.includes(id));
       deleted.forEach((id, at) => call.params.set(`VpcEndpointId.${at + 1}`, id));
       const answer = deleted.length > 0 ? await next(call) : undefined;
       if (answer !== undefined && !succeeded(answer)) return answer;
-      const unsuccessful = asked
-        .filter((id) => !there.includes(id))
+      const unsuccessful = requested
+        .filter((id) => !existing.includes(id))
         .map((id) => ({
           resourceId: id,
           error: {

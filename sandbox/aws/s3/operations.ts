@@ -1,20 +1,20 @@
 /**
- * Which S3 operation a request is, and what a policy must allow for it.
+ * Maps an HTTP request to its S3 operation and the IAM permissions that it requires.
  * https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { parseXml } from '../proxy/xml.ts';
 
 export interface S3Operation {
-  /** Name of the API operation, as logs and faults know it. */
+  /** API operation name, as used in the call log and in fault matches. */
   readonly name: string;
   readonly bucket: string;
   readonly key: string;
-  /** What a policy must allow, each on its resource. */
+  /** The required IAM actions and their resources. */
   readonly needs: ReadonlyArray<{ readonly action: string; readonly resource: string }>;
 }
 
-/** Sub-resources of a bucket: query name → operation's noun and, where it differs, the action's. */
+/** Bucket subresources: query parameter → noun in the operation name and, if different, in the IAM action. */
 const BUCKET_NOUNS: Readonly<Record<string, readonly [string, string?]>> = {
   lifecycle: ['BucketLifecycleConfiguration', 'LifecycleConfiguration'],
   publicAccessBlock: ['PublicAccessBlock', 'BucketPublicAccessBlock'],
@@ -63,7 +63,7 @@ function bucketOperation(method: string, bucket: string, query: URLSearchParams)
   const verb = VERBS[method] ?? method;
   for (const [name, [noun, actionNoun = noun]] of Object.entries(BUCKET_NOUNS)) {
     if (!query.has(name)) continue;
-    // Policies know no action of their own for taking most settings away.
+    // Deleting most bucket settings requires the Put action. IAM has no Delete action for them.
     const actionVerb = verb === 'Delete' && noun !== 'BucketPolicy' ? 'Put' : verb;
     return operation(`${verb}${noun}`, bucket, '', [`s3:${actionVerb}${actionNoun}`, arn]);
   }
@@ -97,7 +97,7 @@ function objectOperation(
         arn,
       ]);
   }
-  const copy = copyNeeds(headers['x-amz-copy-source']);
+  const copy = copyPermissions(headers['x-amz-copy-source']);
   const on = (name: string, action: string, ...more: Array<[string, string]>): S3Operation =>
     operation(name, bucket, key, [action, arn], ...more);
   if (query.has('uploadId')) return uploadOperation(method, on, copy);
@@ -118,8 +118,8 @@ function uploadOperation(
   return on('ListParts', 's3:ListMultipartUploadParts');
 }
 
-/** What is copied must be readable. */
-function copyNeeds(source: string | string[] | undefined): Array<[string, string]> {
+/** A copy requires read access to its source. */
+function copyPermissions(source: string | string[] | undefined): Array<[string, string]> {
   if (typeof source !== 'string') return [];
   const [path = '', query = ''] = source.replace(/^\//, '').split('?');
   const action = query.includes('versionId=') ? 's3:GetObjectVersion' : 's3:GetObject';
@@ -135,19 +135,19 @@ function operation(
   return { name, bucket, key, needs: needs.map(([action, resource]) => ({ action, resource })) };
 }
 
-/** What a policy's conditions may look at when a bucket is listed. */
+/** Condition keys of a list request. */
 export function listContext(query: URLSearchParams): Record<string, string> {
   const context: Record<string, string> = {};
   for (const name of ['prefix', 'delimiter', 'max-keys']) {
     const value = query.get(name);
     if (value !== null) context[`s3:${name}`] = value;
   }
-  // A list without a prefix asks for the empty one.
+  // A list request without a prefix has the empty prefix.
   context['s3:prefix'] ??= '';
   return context;
 }
 
-/** What the deletion of many objects at once needs: as much as of each alone. */
+/** DeleteObjects requires the delete permission on each object. */
 export function deletions(operation: S3Operation, body: Buffer): S3Operation['needs'] {
   const { Object: objects } = parseXml(body.toString()).fields;
   const list = (Array.isArray(objects) ? objects : [objects]) as Array<{ Key?: string; VersionId?: string }>;

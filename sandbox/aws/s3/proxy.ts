@@ -1,4 +1,4 @@
-/** S3 as clients see it: confined to what the caller may do, streamed through to the S3 server. */
+/** Authorizes S3 requests, adds checks that the S3 server lacks, and streams requests and responses through. */
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import type { Access } from '../iam/access.ts';
@@ -19,36 +19,36 @@ export interface S3Parts {
   readonly faults: Faults;
   readonly server: S3Server;
   readonly settings: BucketSettings;
-  /** How much is copied in one call. */
+  /** Maximum size of a single copy request. */
   readonly copyBytes: number;
 }
 
-/** Answers one request to S3; fills in the passage for the log. */
+/** Handles one S3 request and records its outcome for the call log. */
 export async function answerS3(
   parts: S3Parts,
-  passage: Passage,
+  state: Passage,
   claim: SignatureClaim,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const { path, query } = passage;
+  const { path, query } = state;
   const method = request.method ?? 'GET';
   const operation = s3Operation(method, path, query, request.headers);
-  passage.action = operation.name;
-  const identity = verify(parts.identities, passage, claim, request);
-  passage.identity = identity;
-  if (refuseForeign(operation, request, response)) return;
+  state.action = operation.name;
+  const identity = verify(parts.identities, state, claim, request);
+  state.identity = identity;
+  if (handleForeignBucket(operation, request, response)) return;
   requireOwner(identity, request);
   const effects = parts.faults.strike('s3', operation.name, (name) =>
     name === 'bucket' ? operation.bucket : name === 'key' ? operation.key : (query.get(name) ?? undefined),
   );
-  passage.fault = effects[0]?.kind;
+  state.fault = effects[0]?.kind;
   let body: IncomingMessage | Buffer = request;
   if (operation.name === 'DeleteObjects') body = await readAll(request);
   const needs = Buffer.isBuffer(body) ? deletions(operation, body) : operation.needs;
   await parts.access.require('s3', identity, needs, listContext(query));
   await requireKey(parts, identity, operation, claim);
-  const answer = await strike({
+  const result = await strike({
     service: 's3',
     effects,
     socket: request.socket,
@@ -56,8 +56,8 @@ export async function answerS3(
     work: async () => {
       const setting = settingOf(operation.key, query);
       if (setting !== undefined)
-        return keptSetting(parts, operation, method, setting, await readAll(request));
-      await refuseCopy(parts.server, operation, path, request.headers, parts.copyBytes);
+        return handleSettingRequest(parts, operation, method, setting, await readAll(request));
+      await checkCopy(parts.server, operation, path, request.headers, parts.copyBytes);
       return parts.server.send({ method, path, query, headers: request.headers, body });
     },
     discard: async (discarded) => {
@@ -66,10 +66,10 @@ export async function answerS3(
       await new Promise((resolve) => discarded.once('close', resolve));
     },
   });
-  await reply(parts, passage, operation, answer, response);
+  await reply(parts, state, operation, result, response);
 }
 
-/** Bucket names are global, so some are taken. */
+/** Bucket names are global. These simulate buckets that belong to other accounts or regions. */
 export const FOREIGN_BUCKETS = {
   private: 'backups',
   public: 'public-data',
@@ -79,9 +79,9 @@ export const FOREIGN_BUCKETS = {
 /**
  * https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadBucket.html
  *
- * @returns true if it has answered
+ * @returns true if it sent the response
  */
-function refuseForeign(
+function handleForeignBucket(
   { bucket, name }: S3Operation,
   { headers }: IncomingMessage,
   response: ServerResponse,
@@ -99,7 +99,7 @@ function refuseForeign(
 }
 
 /**
- * Every other bucket here is of the one account that there is; the S3 server knows another owner.
+ * All other buckets belong to the sandbox's one account. The check is done here, because the S3 server has a different owner id.
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucket-owner-condition.html
  */
 function requireOwner({ arn }: Identity, { headers }: IncomingMessage): void {
@@ -110,20 +110,20 @@ function requireOwner({ arn }: Identity, { headers }: IncomingMessage): void {
 
 function verify(
   identities: Identities,
-  passage: Passage,
+  state: Passage,
   claim: SignatureClaim,
   request: IncomingMessage,
 ): Identity {
   const payloadHash = String(request.headers['x-amz-content-sha256'] ?? UNSIGNED_PAYLOAD);
   const identity = identities.verify(claim, {
     method: request.method ?? 'GET',
-    path: passage.path,
-    query: passage.query,
+    path: state.path,
+    query: state.query,
     headers: request.headers,
     payloadHash: claim.expires === undefined ? payloadHash : UNSIGNED_PAYLOAD,
   });
   if (payloadHash.startsWith('STREAMING-AWS4-')) {
-    // Their chunks are signed one after the other with the caller's key, so that no proxy can sign anew.
+    // Each chunk is signed with the caller's key, so a proxy cannot re-sign the request.
     throw new AwsError(
       'NotImplemented',
       `Chunk signatures ("${payloadHash}") are not supported in the sandbox`,
@@ -133,7 +133,7 @@ function verify(
   return identity;
 }
 
-async function keptSetting(
+async function handleSettingRequest(
   parts: S3Parts,
   { bucket }: S3Operation,
   method: string,
@@ -150,26 +150,24 @@ async function keptSetting(
   return parts.settings.answer(method, bucket, setting, body.toString());
 }
 
-/*
- * What S3 asks of copies and the S3 server does not.
+/**
+ * Enforces the copy size limit and the If-None-Match precondition, which the S3 server does not.
  * https://docs.aws.amazon.com/AmazonS3/latest/API/API_CopyObject.html
  * https://docs.aws.amazon.com/AmazonS3/latest/API/API_UploadPartCopy.html
  */
-
-/** @param most how many bytes are copied in one call */
-async function refuseCopy(
+async function checkCopy(
   server: S3Server,
   { name }: S3Operation,
   path: string,
   headers: IncomingHttpHeaders,
-  most: number,
+  maxBytes: number,
 ): Promise<void> {
   if (name !== 'CopyObject' && name !== 'UploadPartCopy') return;
   if (name === 'CopyObject' && headers['if-none-match'] === '*') await refuseOverwriting(server, path);
   const range = /^bytes=(\d+)-(\d+)$/.exec(String(headers['x-amz-copy-source-range']));
   const bytes = range === null ? await sizeOf(server, headers) : Number(range[2]) - Number(range[1]) + 1;
-  if (bytes <= most) return;
-  const message = `The specified copy source is larger than the maximum allowable size for a copy source: ${most}`;
+  if (bytes <= maxBytes) return;
+  const message = `The specified copy source is larger than the maximum allowable size for a copy source: ${maxBytes}`;
   throw new AwsError('InvalidRequest', message);
 }
 
@@ -184,13 +182,13 @@ async function refuseOverwriting(server: S3Server, path: string): Promise<void> 
 
 async function sizeOf(server: S3Server, headers: IncomingHttpHeaders): Promise<number> {
   const [source = '', query] = String(headers['x-amz-copy-source']).replace(/^\//, '').split('?');
-  // A slash in a key may come encoded, too.
+  // Slashes in the key may also be URL-encoded.
   const path = decodeURIComponent(source).split('/').map(encodeURIComponent).join('/');
   return Number((await head(server, `/${path}`, query)).headers['content-length'] ?? 0);
 }
 
 /*
- * Of a bucket that is encrypted with a customer's key S3 asks KMS in the caller's name.
+ * For a bucket encrypted with a customer-managed key, S3 calls KMS with the caller's permissions.
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingKMSEncryption.html
  */
 
@@ -210,7 +208,7 @@ interface Parts {
   readonly settings: BucketSettings;
 }
 
-/** @throws {AwsError} `AccessDenied` where the caller may not use the bucket's key */
+/** @throws {AwsError} `AccessDenied` if the caller is not allowed to use the bucket's KMS key */
 async function requireKey(
   { access, settings }: Parts,
   identity: Identity,
@@ -228,8 +226,7 @@ async function requireKey(
   await access.require('s3', identity, needs, context);
 }
 
-// How S3 answers: from a setting that is kept here, or streamed through from the S3 server.
-
+/** A response from the bucket settings that the proxy stores, as opposed to one streamed from the S3 server. */
 export interface KeptAnswer {
   readonly status: number;
   readonly body: string;
@@ -237,52 +234,52 @@ export interface KeptAnswer {
 
 async function reply(
   parts: { readonly access: Access; readonly settings: BucketSettings },
-  passage: Passage,
+  state: Passage,
   operation: S3Operation,
-  answer: KeptAnswer | IncomingMessage,
+  result: KeptAnswer | IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  if ('body' in answer) {
-    passage.status = answer.status;
+  if ('body' in result) {
+    state.status = result.status;
     response
-      .writeHead(answer.status, answer.body === '' ? {} : { 'content-type': 'application/xml' })
-      .end(answer.body);
+      .writeHead(result.status, result.body === '' ? {} : { 'content-type': 'application/xml' })
+      .end(result.body);
     return;
   }
-  if (operation.name === 'DeleteBucket' && answer.statusCode === 204) parts.settings.forget(operation.bucket);
-  await refuseUnlisted(parts.access, passage.identity, operation, answer);
-  passage.status = answer.statusCode ?? 502;
-  response.writeHead(passage.status, responseHeaders(answer, passage.id));
-  if (passage.status < 400) return pipeline(answer, response);
-  const refusal = await readAll(answer);
-  const code = errorCodeOf(refusal.toString());
-  if (code !== undefined) passage.code = code;
-  response.end(refusal);
+  if (operation.name === 'DeleteBucket' && result.statusCode === 204) parts.settings.forget(operation.bucket);
+  await hideMissingObject(parts.access, state.identity, operation, result);
+  state.status = result.statusCode ?? 502;
+  response.writeHead(state.status, responseHeaders(result, state.id));
+  if (state.status < 400) return pipeline(result, response);
+  const errorBody = await readAll(result);
+  const code = errorCodeOf(errorBody.toString());
+  if (code !== undefined) state.code = code;
+  response.end(errorBody);
 }
 
-/** Whoever may not list a bucket is not told which objects are missing: 403 instead of 404. */
-async function refuseUnlisted(
+/** S3 hides missing objects from callers that cannot list the bucket: they get 403 instead of 404. */
+async function hideMissingObject(
   access: Access,
   identity: Identity | undefined,
   operation: S3Operation,
-  answer: IncomingMessage,
+  result: IncomingMessage,
 ): Promise<void> {
   if (
     identity === undefined ||
     identity.kind === 'admin' ||
-    answer.statusCode !== 404 ||
+    result.statusCode !== 404 ||
     operation.key === ''
   )
     return;
   const need = { action: 's3:ListBucket', resource: `arn:aws:s3:::${operation.bucket}` };
   if ((await access.verdict(identity, need, { 's3:prefix': operation.key })) === 'allowed') return;
-  answer.resume();
+  result.resume();
   throw new AwsError('AccessDenied', 'Access Denied', 403);
 }
 
-function responseHeaders(answer: IncomingMessage, id: string): Record<string, string> {
+function responseHeaders(result: IncomingMessage, id: string): Record<string, string> {
   const headers: Record<string, string> = { 'x-amz-request-id': id };
-  for (const [name, value] of Object.entries(answer.headers)) {
+  for (const [name, value] of Object.entries(result.headers)) {
     if (name === 'connection' || name === 'keep-alive' || name === 'transfer-encoding' || value === undefined)
       continue;
     if (name !== 'x-amz-request-id') headers[name] = String(value);

@@ -1,4 +1,4 @@
-/** The S3 server behind the front: requests are signed anew with its own key and streamed through. */
+/** Client for the S3 server behind the proxy. Re-signs requests with the server's key and streams them through. */
 import { Agent, request, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -6,14 +6,14 @@ import { amzTime, sha256, signatureOf, UNSIGNED_PAYLOAD } from '../iam/signature
 
 export interface S3Request {
   readonly method: string;
-  /** As on the wire. */
+  /** URL-encoded path, as sent. */
   readonly path: string;
   readonly query: URLSearchParams;
   readonly headers: IncomingHttpHeaders;
   readonly body?: Readable | Buffer;
 }
 
-/** Said anew, or about one connection only. */
+/** Headers that are not forwarded: hop-by-hop headers and those that are set again when signing. */
 const DROPPED = new Set([
   'host',
   'connection',
@@ -49,7 +49,7 @@ export class S3Server {
     this.#region = region;
   }
 
-  /** Sends it on; the answer's body is still to be read. */
+  /** Forwards a request. The caller must consume the response body. */
   async send(incoming: S3Request): Promise<IncomingMessage> {
     const { query, headers } = this.#signed(incoming);
     const search = [...query].map(([name, value]) => `${encode(name)}=${encode(value)}`).join('&');
@@ -61,22 +61,22 @@ export class S3Server {
       path: search === '' ? incoming.path : `${incoming.path}?${search}`,
       headers,
     });
-    const answer = new Promise<IncomingMessage>((resolve, reject) => {
+    const response = new Promise<IncomingMessage>((resolve, reject) => {
       outgoing.once('response', resolve);
       outgoing.once('error', reject);
     });
     if (incoming.body === undefined || Buffer.isBuffer(incoming.body)) outgoing.end(incoming.body);
-    // The server may answer before it has read everything; that answer counts, and not the broken pipe.
+    // The server may respond before it has read the whole body. That response takes precedence over the broken pipe.
     else pipeline(incoming.body, outgoing).catch((error: Error) => outgoing.destroy(error));
-    return answer;
+    return response;
   }
 
-  /** Sends it on and reads the whole answer. */
+  /** Forwards a request and buffers the response. */
   async ask(incoming: S3Request): Promise<{ status: number; headers: IncomingHttpHeaders; body: Buffer }> {
-    const answer = await this.send(incoming);
+    const response = await this.send(incoming);
     const chunks: Buffer[] = [];
-    for await (const chunk of answer) chunks.push(chunk as Buffer);
-    return { status: answer.statusCode ?? 502, headers: answer.headers, body: Buffer.concat(chunks) };
+    for await (const chunk of response) chunks.push(chunk as Buffer);
+    return { status: response.statusCode ?? 502, headers: response.headers, body: Buffer.concat(chunks) };
   }
 
   close(): void {

@@ -1,5 +1,5 @@
 /**
- * Bucket settings that the S3 server answers 501 to: the front keeps them as they were put.
+ * Stores the bucket settings that the S3 server does not implement (501), and returns them as they were written.
  * https://docs.aws.amazon.com/AmazonS3/latest/API/API_Operations_Amazon_Simple_Storage_Service.html
  */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { AwsError } from '../proxy/call.ts';
 
 interface Setting {
   readonly missing: { readonly code: string; readonly message: string };
-  /** What AWS answers where nothing was ever set. */
+  /** What AWS returns if the setting was never written. */
   readonly initial?: string;
 }
 
@@ -18,7 +18,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   lifecycle: {
     missing: { code: 'NoSuchLifecycleConfiguration', message: 'The lifecycle configuration does not exist' },
   },
-  // Kept and not followed: nobody but the account's own identities gets here.
+  // Stored but not enforced: only the account's own identities can reach the sandbox.
   policy: { missing: { code: 'NoSuchBucketPolicy', message: 'The bucket policy does not exist' } },
   publicAccessBlock: {
     missing: {
@@ -38,7 +38,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   },
 };
 
-/** Name of the setting that this request is about, if it is one the front keeps. */
+/** The name of the setting that a request addresses, if the proxy stores that setting. */
 export function settingOf(key: string, query: URLSearchParams): string | undefined {
   return key === '' ? Object.keys(SETTINGS).find((name) => query.has(name)) : undefined;
 }
@@ -52,7 +52,7 @@ export class BucketSettings {
     this.#kept = readJson(file);
   }
 
-  /** Answers a request about a setting of a bucket that exists. */
+  /** Handles a request for a setting. The bucket must exist. */
   answer(method: string, bucket: string, setting: string, body: string): { status: number; body: string } {
     const name = `${bucket}/${setting}`;
     if (method === 'PUT') {
@@ -69,7 +69,7 @@ export class BucketSettings {
     return { status: 200, body: kept };
   }
 
-  /** ARN of the customer's key that a bucket is encrypted with; none where S3 has its own. */
+  /** ARN of the bucket's customer-managed KMS key, or undefined if it uses S3-managed keys. */
   keyOf(bucket: string): string | undefined {
     return /<KMSMasterKeyID>(arn:[^<]+:key\/[^<]+)</.exec(this.#kept[`${bucket}/encryption`] ?? '')?.[1];
   }
