@@ -23,6 +23,20 @@ export interface AwsClients {
 const CONNECT_MS = 5_000;
 const REQUEST_MS = 30_000;
 
+/** SDK client settings for a context: region, endpoint, credentials, proxy and timeouts. */
+export function awsClientConfig(context: Pick<ZonewrightContext, 'aws'>, role?: WorkerRole) {
+  const connection = connectionOf(context, role);
+  return {
+    ...connection,
+    requestHandler: {
+      ...connection.requestHandler,
+      connectionTimeout: CONNECT_MS,
+      requestTimeout: REQUEST_MS,
+      throwOnRequestTimeout: true,
+    },
+  };
+}
+
 /**
  * Gives `body` the clients of a context and closes them afterwards.
  *
@@ -34,16 +48,7 @@ export async function withAws<T>(
   body: (aws: AwsClients) => Promise<T>,
   role?: WorkerRole,
 ): Promise<T> {
-  const connection = connectionOf(context, role);
-  const config = {
-    ...connection,
-    requestHandler: {
-      ...connection.requestHandler,
-      connectionTimeout: CONNECT_MS,
-      requestTimeout: REQUEST_MS,
-      throwOnRequestTimeout: true,
-    },
-  };
+  const config = awsClientConfig(context, role);
   let ec2: EC2Client | undefined;
   let iam: IAMClient | undefined;
   let kms: KMSClient | undefined;

@@ -2,9 +2,16 @@ import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { getServers } from 'node:dns';
 import { connect, isIPv6 } from 'node:net';
-import { valuesOfType, type Dns, type DnsMessage, type RecordType } from '../domain/network/dns.ts';
+import dnsPacket, { type Answer, type Packet } from 'dns-packet';
+import {
+  RECORD_TYPES,
+  valuesOfType,
+  type Dns,
+  type DnsAnswerRecord,
+  type DnsMessage,
+  type RecordType,
+} from '../domain/network/dns.ts';
 import { ZonewrightError } from '../domain/errors.ts';
-import { decodeMessage, encodeQuery } from './dns-message.ts';
 
 export interface DnsSettings {
   /** Recursive resolvers as `address` or `address:port`; the computer's own without it. */
@@ -95,13 +102,12 @@ async function firstAnswer(
 
 /** By datagram, and by stream when the answer does not fit. */
 async function ask(server: Server, question: Question): Promise<DnsMessage> {
-  const id = randomInt(0x10000);
-  const query = encodeQuery(id, question.name, question.type, question.recursive);
-  const message = await askByDatagram(server, query, id);
+  const query = buildQuery(question);
+  const message = await askByDatagram(server, query);
   return message.isTruncated ? askByStream(server, query) : message;
 }
 
-function askByDatagram({ address, port }: Server, query: Buffer, id: number): Promise<DnsMessage> {
+function askByDatagram({ address, port }: Server, query: Packet): Promise<DnsMessage> {
   return new Promise((resolve, reject) => {
     const socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4');
     const timer = setTimeout(() => done(new Error(`${address}:${port} does not answer`)), TIMEOUT_MS);
@@ -113,23 +119,19 @@ function askByDatagram({ address, port }: Server, query: Buffer, id: number): Pr
     };
     socket.once('error', done);
     // Connected, so that only this server's datagrams arrive.
-    socket.connect(port, address, () => socket.send(query));
+    socket.connect(port, address, () => socket.send(dnsPacket.encode(query)));
     socket.on('message', (bytes) => {
-      if (bytes.length < 12 || bytes.readUInt16BE(0) !== id) return;
+      if (bytes.length < 12 || bytes.readUInt16BE(0) !== query.id) return;
       done(decoded(bytes));
     });
   });
 }
 
-function askByStream({ address, port }: Server, query: Buffer): Promise<DnsMessage> {
+function askByStream({ address, port }: Server, query: Packet): Promise<DnsMessage> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host: address, port, timeout: TIMEOUT_MS });
     let received = Buffer.alloc(0);
-    socket.once('connect', () => {
-      const length = Buffer.alloc(2);
-      length.writeUInt16BE(query.length);
-      socket.write(Buffer.concat([length, query]));
-    });
+    socket.once('connect', () => socket.write(dnsPacket.streamEncode(query)));
     socket.on('data', (bytes) => {
       received = Buffer.concat([received, bytes]);
       if (received.length < 2 || received.length < 2 + received.readUInt16BE(0)) return;
@@ -144,10 +146,63 @@ function askByStream({ address, port }: Server, query: Buffer): Promise<DnsMessa
   });
 }
 
+function buildQuery({ name, type, recursive }: Question): Packet {
+  // dns-packet does not check this, and would send a malformed query.
+  if (name.split('.').some((label) => label.length === 0 || label.length > 63))
+    throw new RangeError(`Cannot look up "${name}": expected labels of 1 to 63 characters`);
+  return {
+    type: 'query',
+    id: randomInt(0x10000),
+    flags: recursive ? dnsPacket.RECURSION_DESIRED : 0,
+    questions: [{ name, type }],
+  };
+}
+
+/** Returns the error for a malformed message instead of throwing it, because the callers are socket listeners. */
 function decoded(bytes: Buffer): DnsMessage | Error {
   try {
-    return decodeMessage(bytes);
+    const {
+      id = 0,
+      flags = 0,
+      flag_tc,
+      flag_aa,
+      answers = [],
+      authorities = [],
+      additionals = [],
+    } = dnsPacket.decode(bytes);
+    return {
+      id,
+      isTruncated: flag_tc,
+      isAuthoritative: flag_aa,
+      code: flags & 0xf,
+      answers: answers.flatMap(toRecords),
+      authority: authorities.flatMap(toRecords),
+      additional: additionals.flatMap(toRecords),
+    };
   } catch (error) {
     return error as Error;
   }
 }
+
+/** Converts one record. Returns nothing for types that no caller uses. */
+function toRecords(answer: Answer): DnsAnswerRecord[] {
+  const record = (type: RecordType, ttl: number | undefined, value: string): DnsAnswerRecord[] => [
+    { name: normalizeName(answer.name), type: RECORD_TYPES[type], ttl: ttl ?? 0, value },
+  ];
+  switch (answer.type) {
+    case 'A':
+    case 'AAAA':
+      return record(answer.type, answer.ttl, answer.data);
+    case 'NS':
+    case 'CNAME':
+      return record(answer.type, answer.ttl, normalizeName(answer.data));
+    case 'SOA':
+      return record(answer.type, answer.ttl, normalizeName(answer.data.mname));
+    case 'TXT':
+      return record(answer.type, answer.ttl, [answer.data].flat().join(''));
+    default:
+      return [];
+  }
+}
+
+const normalizeName = (name: string): string => name.toLowerCase().replace(/\.$/, '');

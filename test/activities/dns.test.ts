@@ -9,7 +9,6 @@ import { after, before, suite, test } from 'node:test';
 import { dnsQueries } from '../../activities/dns/dns-queries.ts';
 import { nameZone } from '../../clients/zones/naming.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
-import { decodeMessage, encodeQuery } from '../../connections/dns-message.ts';
 import { valuesOfType } from '../../domain/network/dns.ts';
 import { namingLines } from '../../domain/zone/dns/delegation.ts';
 import { obtain } from '../../toolchain/index.ts';
@@ -142,15 +141,23 @@ suite('DNS checks', () => {
     await stop(server);
     await assert.rejects(delegated(SERVERS), { type: 'CloudUnavailable' });
   });
+});
 
-  test('messages that lie about themselves are refused', () => {
-    const query = encodeQuery(7, 'a.example', 'A', true);
-    assert.equal(decodeMessage(query).id, 7);
-    const looping = Buffer.concat([query.subarray(0, 12), Buffer.from([0xc0, 12, 0, 1, 0, 1])]);
-    assert.throws(() => decodeMessage(looping), /a name points ahead/);
-    assert.throws(() => decodeMessage(query.subarray(0, 20)), RangeError);
-    assert.throws(() => encodeQuery(1, 'a..b', 'A', true), /labels of 1 to 63/);
-  });
+test('a malformed response or an invalid name fails the lookup', async (t) => {
+  const socket = createSocket('udp4').bind(0, '127.0.0.1');
+  t.after(() => socket.close());
+  await once(socket, 'listening');
+  let corrupt: (query: Buffer) => Buffer;
+  socket.on('message', (query, { port, address }) => socket.send(corrupt(query), port, address));
+  const dns = new DnsLookup({ resolvers: [`127.0.0.1:${socket.address().port}`] });
+  const failsWith = (name: string, cause: RegExp): Promise<void> =>
+    assert.rejects(dns.resolve(name, 'A', t.signal), (error: Error) => cause.test(String(error.cause)));
+  // A name that is a compression pointer to itself.
+  corrupt = (query) => Buffer.concat([query.subarray(0, 12), Buffer.from([0xc0, 12, 0, 1, 0, 1])]);
+  await failsWith('a.example', /bad pointer/);
+  corrupt = (query) => query.subarray(0, 20);
+  await failsWith('a.example', /buffer overflow/);
+  await failsWith('a..b', /labels of 1 to 63/);
 });
 
 async function stop(server: ChildProcess | undefined): Promise<void> {

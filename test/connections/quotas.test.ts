@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { mustHaveQuota } from '../../clients/quotas.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { quotaOf } from '../../connections/service-quotas.ts';
 import '../aws-environment.ts';
 
 test('an outage of Service Quotas skips the quota check and blocks no operation', async (t) => {
@@ -23,4 +24,19 @@ test('an outage of Service Quotas skips the quota check and blocks no operation'
   const needs = { vpcs: 1, addresses: 0, instanceTypes: [] };
   assert.deepEqual(await withAws(context, (aws) => mustHaveQuota(aws, context, 'zone.yaml', needs)), []);
   assert.equal(quotaRequests, 1);
+});
+
+test('a quota that was never raised has its default value', async (t) => {
+  const server = createServer((request, response) => {
+    const isDefault = String(request.headers['x-amz-target']).endsWith('.GetAWSDefaultServiceQuota');
+    const body = isDefault ? { Quota: { Value: 5 } } : { __type: 'NoSuchResourceException' };
+    response.writeHead(isDefault ? 200 : 400).end(JSON.stringify(body));
+  }).listen(0, '127.0.0.1');
+  t.after(() => server.close());
+  await once(server, 'listening');
+  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
+  const context = { aws: { region: 'us-east-1', endpoint, credentials } } as ZonewrightContext;
+  const name = { ServiceCode: 'vpc', QuotaCode: 'L-F678F1CE' };
+  assert.equal(await withAws(context, (aws) => quotaOf(aws, context, name)), 5);
 });

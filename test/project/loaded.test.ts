@@ -49,6 +49,7 @@ test('a command that asks nothing of EC2 does not load its package', (t) => {
   const clients = files.flatMap((path) => /@aws-sdk\/(client-[\w-]+)/.exec(path)?.[1] ?? []);
   assert.ok(clients.includes('client-s3'), files.join());
   assert.ok(!clients.includes('client-ec2'));
+  assert.ok(!clients.includes('client-service-quotas'));
 });
 
 test('a zone is compared with its file without the client of Temporal', () => {

@@ -104,7 +104,12 @@ test('every import is a file of the package or a declared dependency, and every 
     .filter((path) => !isBuiltin(path))
     .map((path) => path.split('/', path.startsWith('@') ? 2 : 1).join('/'));
   // These are loaded with `createRequire`, which esbuild does not follow.
-  const required = ['@aws-sdk/client-iam', '@aws-sdk/client-kms', 'string-width'];
+  const required = [
+    '@aws-sdk/client-iam',
+    '@aws-sdk/client-kms',
+    '@aws-sdk/client-service-quotas',
+    'string-width',
+  ];
   assert.deepEqual(
     [...new Set([...imported, ...required])].toSorted(),
     Object.keys(project.dependencies).toSorted(),
