@@ -13,7 +13,7 @@ import { readStored } from '../../domain/store/formats.ts';
 import type { MustHold } from './mutation-guard.ts';
 import { readObject } from './store/objects.ts';
 
-/** Reads the fence of a zone as it is now; never a remembered one. */
+/** Reads a zone's current fence, never a cached one. */
 export type ReadFence = (zone: string, signal: AbortSignal) => Promise<Open | undefined>;
 
 const parseFence = (text: string, zone: string): Open =>
@@ -26,7 +26,7 @@ export const fenceReader =
     return object && parseFence(object.text, zone);
   };
 
-/** @throws {ZonewrightError} `Fenced` unless the lease that is carried is the one that is open on the zone */
+/** @throws {ZonewrightError} `Fenced` unless `fence` belongs to a lease that is currently open on the zone */
 export async function checkFence(
   readFence: ReadFence | undefined,
   fence: Fence | undefined,
@@ -35,44 +35,45 @@ export async function checkFence(
 ): Promise<void> {
   if (fence === undefined) return;
   if (readFence === undefined) throw new TypeError(`Cannot ${action}: this worker cannot read fences`);
-  const now = await readFence(fence.zone, signal);
-  if (now && isOpen(now, fence)) return;
+  const current = await readFence(fence.zone, signal);
+  if (current && isOpen(current, fence)) return;
   throw new ZonewrightError(
     'Fenced',
-    `Cannot ${action}: "${holderOf(fence)}" has lost its lease on zone "${fence.zone}" (fence ${numberOf(fence)}); ${whoHolds(now)}`,
+    `Cannot ${action}: "${holderOf(fence)}" has lost its lease on zone "${fence.zone}" (fence ${numberOf(fence)}); ${describeHolder(current)}`,
     { details: { fence } },
   );
 }
 
 const holderOf = ({ operation, turn }: Fence): string => turn?.operation ?? operation;
-const numberOf = ({ number, turn }: Fence): string => `${number}${turn ? `, turn ${turn.number}` : ''}`;
+const numberOf = ({ number, turn }: Fence): string =>
+  `${number}${turn ? `, shared lock ${turn.number}` : ''}`;
 
-function whoHolds(now: Open | undefined): string {
-  if (now === undefined) return 'its fence is gone';
-  return now.operation === ''
-    ? 'nobody holds it now'
-    : `"${now.operation}" holds it since (fence ${now.number})`;
+function describeHolder(current: Open | undefined): string {
+  if (current === undefined) return 'the fence no longer exists';
+  return current.operation === ''
+    ? 'the zone is now unlocked'
+    : `"${current.operation}" now holds the lock (fence ${current.number})`;
 }
 
-/** Unless it was set to more: no request of any worker takes longer, or it has failed. */
+/** The longest that a Temporal worker's request can take before it times out, unless configured higher. */
 export const LONGEST_REQUEST_MS = 60_000;
 
-/** For so long a look at the fence counts. The next holder waits longer, and for requests sent in this time as well. */
+/** How long a fence check stays valid. The next lock holder waits longer, and also for requests sent in that time. */
 export const FRESH_MS = 2_000;
 
 /**
- * What lets an activity act under a lease. It is asked right before each changing request, and looks at the fence again
- * when the last look began more than `FRESH_MS` ago, however the time went by.
+ * Returns the check that runs before each mutating request under a lease. It rereads the fence if the last read began
+ * more than `FRESH_MS` ago, even if the process was suspended in between.
  *
- * @returns throws `Fenced` once the lease is over, and for an object of a zone that it is no lease on, or only one on
- *   services of it; for anything else of who conflicts with nobody it returns
+ * The check throws `Fenced` if the lease has ended, or if the request writes a zone store object that the lease does
+ * not cover (a shared lock covers only service objects). Operations that need no lock may send any other request.
  */
 export function permit(readFence: ReadFence | undefined, lease: Lease): MustHold {
-  const mustBeOpen = 'none' in lease ? () => Promise.resolve() : whileOpen(readFence, lease);
+  const mustBeOpen = 'none' in lease ? () => Promise.resolve() : openLeaseCheck(readFence, lease);
   return async (request, key = '') => {
     const zone = zoneOfKey(key);
-    const isItsOwn = 'zone' in lease && lease.zone === zone && (!lease.turn || isOfServices(key));
-    if (zone === undefined || isItsOwn) return mustBeOpen(request);
+    const isCovered = 'zone' in lease && lease.zone === zone && (!lease.turn || isOfServices(key));
+    if (zone === undefined || isCovered) return mustBeOpen(request);
     const operation = 'none' in lease ? lease.none : holderOf(lease);
     throw new ZonewrightError(
       'Fenced',
@@ -81,41 +82,41 @@ export function permit(readFence: ReadFence | undefined, lease: Lease): MustHold
   };
 }
 
-function whileOpen(readFence: ReadFence | undefined, lease: Fence): (request: string) => Promise<void> {
+function openLeaseCheck(readFence: ReadFence | undefined, lease: Fence): (request: string) => Promise<void> {
   const { signal } = new AbortController();
-  let since = (): number => Infinity;
+  let elapsedMs = (): number => Infinity;
   return async (request) => {
-    // Again also when the look itself took so long, or the process stood still meanwhile.
-    while (since() > FRESH_MS) {
-      const began = stopwatch();
+    // A loop, because the read itself may be slow, or the process may be suspended during it.
+    while (elapsedMs() > FRESH_MS) {
+      const timer = stopwatch();
       await checkFence(readFence, lease, `send ${request}`, signal);
-      since = began;
+      elapsedMs = timer;
     }
   };
 }
 
 export type Permits = (lease: Lease) => MustHold;
 
-/** So many are remembered, at most; who is forgotten looks again. */
-const MOST_PERMITS = 100;
+/** Cache size. Evicting an entry only costs another read of the fence. */
+const MAX_CACHED_CHECKS = 100;
 
-/** Permits of a process: activities under the same lease share their looks at the fence. */
+/** Caches the checks of a process, so that activities under the same lease share their reads of the fence. */
 export function permitsOf(readFence: ReadFence | undefined): Permits {
-  const last = new Map<string, { readonly fence: Fence; readonly mustHold: MustHold }>();
+  const cache = new Map<string, { readonly fence: Fence; readonly mustHold: MustHold }>();
   return (lease) => {
     if ('none' in lease) return permit(readFence, lease);
     const key = `${lease.zone} ${lease.turn?.operation ?? ''}`;
-    const known = last.get(key);
+    const known = cache.get(key);
     if (known && isSame(known.fence, lease)) return known.mustHold;
     const mustHold = permit(readFence, lease);
-    if (last.size >= MOST_PERMITS) last.clear();
-    last.set(key, { fence: lease, mustHold });
+    if (cache.size >= MAX_CACHED_CHECKS) cache.clear();
+    cache.set(key, { fence: lease, mustHold });
     return mustHold;
   };
 }
 
-/** Of two clocks the one that went further: one may be set back, the other stands still while a computer sleeps. */
+/** Measures with two clocks and takes the larger: the wall clock can go back, and the monotonic one stops in sleep. */
 function stopwatch(): () => number {
-  const [wall, steady] = [Date.now(), performance.now()];
-  return () => Math.max(Date.now() - wall, performance.now() - steady);
+  const [wall, monotonic] = [Date.now(), performance.now()];
+  return () => Math.max(Date.now() - wall, performance.now() - monotonic);
 }

@@ -1,42 +1,42 @@
-/** What the activity that is at work may do to the world. Each client asks right before it changes something. */
+/** Decides whether the running activity may mutate anything. Every API client checks before each mutating request. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 
-/** Returns while something may be changed, `key` being that of an object in a store. @throws {Error} when it may not be */
+/** Resolves if the request is allowed. `key` is the S3 key that it writes, if any. @throws {Error} if not allowed */
 export type MustHold = (request: string, key?: string) => Promise<void>;
 
-interface Leave {
+interface Guard {
   readonly mustHold: MustHold;
-  /** Why the last request was not sent; whatever became of that error, the activity has failed. */
+  /** Why the last request was blocked. The activity then fails, even if it caught the error. */
   refusal?: unknown;
   hasSent?: true;
 }
 
-const leaves = new AsyncLocalStorage<Leave>();
+const guards = new AsyncLocalStorage<Guard>();
 
 export const underLeave = <R>(mustHold: MustHold, run: () => Promise<R>): Promise<R> =>
-  leaves.run({ mustHold }, run);
+  guards.run({ mustHold }, run);
 
 /**
- * Called by every client right before it sends a request that changes something; outside of activities it returns.
+ * Every client calls this immediately before it sends a mutating request. Outside of activities it does nothing.
  *
- * @param request as its API calls it: `TerminateInstances`
- * @param key of the object that it changes, where it is one
+ * @param request the API's name for the request, e.g. `TerminateInstances`
+ * @param key the S3 key that the request changes, if any
  */
 export async function mayChange(request: string, key?: string): Promise<void> {
-  const leave = leaves.getStore();
-  if (leave === undefined) return;
+  const guard = guards.getStore();
+  if (guard === undefined) return;
   try {
-    await leave.mustHold(request, key);
-    delete leave.refusal;
-    leave.hasSent = true;
+    await guard.mustHold(request, key);
+    delete guard.refusal;
+    guard.hasSent = true;
   } catch (error) {
-    leave.refusal = error;
+    guard.refusal = error;
     throw error;
   }
 }
 
-/** Why the activity that is at work could not go on, where that is so. */
-export const refusal = (): unknown => leaves.getStore()?.refusal;
+/** The error with which the guard blocked the running activity's last request, if it did. */
+export const refusal = (): unknown => guards.getStore()?.refusal;
 
-/** True once the activity that is at work may have changed something. */
-export const hasSent = (): boolean => leaves.getStore()?.hasSent === true;
+/** True once the running activity has sent a mutating request. */
+export const hasSent = (): boolean => guards.getStore()?.hasSent === true;

@@ -12,7 +12,7 @@ import { measured, type RequestListener } from './request-metrics.ts';
 import { paced } from './rate-limiter.ts';
 import { recorded } from './recording.ts';
 
-/** The real clients, built once by a worker. Effects name the ones they use: `Pick<Clients, 'ec2'>`. */
+/** AWS clients, created once per Temporal worker. Resource handlers pick what they use: `Pick<Clients, 'ec2'>`. */
 export interface Clients {
   readonly ec2: EC2Client;
   readonly elb: ElasticLoadBalancingV2Client;
@@ -25,24 +25,24 @@ export interface Clients {
 
 export interface ConnectionOptions {
   readonly region: string;
-  /** Base URL instead of AWS's own endpoints. */
+  /** Overrides the base URL of all AWS services. */
   readonly endpoint?: string;
   readonly credentials?: NonNullable<STSClientConfig['credentials']>;
-  /** Agents that lead through an HTTP proxy, if one is set. */
+  /** HTTP agents for the proxy, if one is configured. */
   readonly requestHandler?: { readonly httpAgent: Agent; readonly httpsAgent: Agent };
-  /** A request that takes longer has an unknown outcome, milliseconds. Below every activity's time-out. */
+  /** A request that times out has an unknown outcome. Must be shorter than every activity timeout. */
   readonly requestTimeoutMs: number;
-  /** Who is told of each request. */
+  /** Called after each request. */
   readonly listeners?: readonly RequestListener[];
 }
 
 /**
- * Retries are Temporal's work, so the SDK makes none: each attempt of an activity is one request. All activities of a process
- * share its clients, and so the pace that AWS allows; only S3, which says who holds a zone, never keeps anybody waiting.
+ * Creates the AWS clients. SDK retries are off because Temporal retries activities. All activities of a process share
+ * the clients and their rate limiters. S3 has no rate limiter, so that lock and fence requests never wait.
  */
 export function connect({ requestTimeoutMs, listeners = [], ...options }: ConnectionOptions): Clients {
-  // What is added last is the last before a request is sent.
-  const ours = <C extends Client>(client: C): C => measured(asking(recorded(client)), listeners);
+  // The middleware that is added last runs last before a request is sent.
+  const withMiddleware = <C extends Client>(client: C): C => measured(asking(recorded(client)), listeners);
   const config = {
     ...options,
     maxAttempts: 1,
@@ -54,12 +54,12 @@ export function connect({ requestTimeoutMs, listeners = [], ...options }: Connec
     },
   };
   return {
-    ec2: paced(ours(reportingGone(new EC2Client(config))), (request) => request),
-    elb: paced(ours(new ElasticLoadBalancingV2Client(config))),
-    iam: paced(ours(new IAMClient(config))),
-    kms: paced(ours(new KMSClient(config))),
-    route53: paced(ours(new Route53Client(config))),
-    s3: ours(new S3Client({ ...config, forcePathStyle: options.endpoint !== undefined })),
-    sts: paced(ours(new STSClient(config))),
+    ec2: paced(withMiddleware(reportingGone(new EC2Client(config))), (request) => request),
+    elb: paced(withMiddleware(new ElasticLoadBalancingV2Client(config))),
+    iam: paced(withMiddleware(new IAMClient(config))),
+    kms: paced(withMiddleware(new KMSClient(config))),
+    route53: paced(withMiddleware(new Route53Client(config))),
+    s3: withMiddleware(new S3Client({ ...config, forcePathStyle: options.endpoint !== undefined })),
+    sts: paced(withMiddleware(new STSClient(config))),
   };
 }

@@ -7,8 +7,8 @@ import { NotYet } from '../../../domain/errors.ts';
 import { everything } from '../../../domain/pages.ts';
 import { cloudErrorCode } from './errors.ts';
 
-/** A part of a VPC by the filter that finds the network interfaces inside it. */
-interface Place {
+/** A VPC, subnet or security group, as the EC2 filter that finds its network interfaces. */
+interface InterfaceFilter {
   readonly name: 'vpc-id' | 'subnet-id' | 'group-id';
   readonly id: string;
 }
@@ -16,14 +16,14 @@ interface Place {
 const DELAY_MS = 5_000;
 
 /**
- * Deletes a part of a VPC; where something still stands in it, the failure names what and whose it is: load balancers
- * and other services leave network interfaces behind that bear none of our tags.
+ * Deletes a VPC, subnet or security group. On `DependencyViolation`, the error lists the blocking network interfaces
+ * and their owners, because load balancers and other services leave interfaces behind that lack zonewright's tags.
  *
- * @throws {NotYet} naming the network interfaces
+ * @throws {NotYet} while the resource has dependencies
  */
 export async function deleteNamingBlockers(
   ec2: EC2Client,
-  place: Place,
+  filter: InterfaceFilter,
   signal: AbortSignal,
   run: () => Promise<unknown>,
 ): Promise<void> {
@@ -31,12 +31,12 @@ export async function deleteNamingBlockers(
     await run();
   } catch (error) {
     if (cloudErrorCode(error) !== 'DependencyViolation') throw error;
-    const Filters = [{ Name: place.name, Values: [place.id] }];
+    const Filters = [{ Name: filter.name, Values: [filter.id] }];
     const pages = paginateDescribeNetworkInterfaces({ client: ec2 }, { Filters }, { abortSignal: signal });
     const found = await everything(pages, ({ NetworkInterfaces }) => NetworkInterfaces);
     const blockers = found.map(describeInterface);
-    const because = blockers.length > 0 ? blockers.join('; ') : (error as Error).message;
-    throw new NotYet(`Cannot delete "${place.id}" yet: ${because}`, DELAY_MS, {
+    const reason = blockers.length > 0 ? blockers.join('; ') : (error as Error).message;
+    throw new NotYet(`Cannot delete "${filter.id}" yet: ${reason}`, DELAY_MS, {
       blockers: found.map(({ NetworkInterfaceId }) => NetworkInterfaceId),
     });
   }
@@ -47,7 +47,7 @@ function describeInterface(found: NetworkInterface): string {
   const words = [
     `network interface "${found.NetworkInterfaceId}"`,
     found.Description ? `(${found.Description})` : '',
-    `of "${found.RequesterId ?? found.OwnerId ?? 'unknown'}"`,
+    `owned by "${found.RequesterId ?? found.OwnerId ?? 'unknown'}"`,
     user === undefined ? '' : `is used by "${user}"`,
   ];
   return words.filter((word) => word !== '').join(' ');

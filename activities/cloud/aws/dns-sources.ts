@@ -4,7 +4,7 @@ import type { NameSources } from '../../../domain/zone/dns/live-records.ts';
 import { orAbsent } from './errors.ts';
 import { recordSetsOf } from './record-sets.ts';
 
-/** Where a worker finds out which names lead to a zone. */
+/** The DNS and Route 53 lookups that a Temporal worker uses to find the records that point at a zone. */
 export const nameSources = (route53: Route53Client, dns: Dns, signal: AbortSignal): NameSources => ({
   dns,
   signal,

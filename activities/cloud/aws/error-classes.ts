@@ -1,42 +1,42 @@
-/** What AWS means by what it answers. `test/aws-answers.jsonl` has answers, and where each was seen. */
+/** Classifies AWS errors. `test/aws-answers.jsonl` lists sample errors and the source of each. */
 import { answerCode, remedyOf } from '../../../domain/failures/remedies.ts';
 
 export type Meaning =
-  /** There are too many requests of this kind. */
+  /** The request was throttled. */
   | 'slower'
-  /** AWS could not answer: the same request may succeed. */
+  /** A transient server error: the same request may succeed. */
   | 'retry'
-  /** Not at this moment: something else has to go or to appear first. */
+  /** Another resource must be created or deleted first. */
   | 'wait'
-  /** There is no such thing, or none that is seen yet. */
+  /** The resource does not exist, or is not visible yet. */
   | 'gone'
-  /** There is such a thing: made by an earlier attempt, or somebody else's. */
+  /** The resource already exists: created by an earlier attempt, or by another owner. */
   | 'there'
-  /** A person can mend it. */
+  /** An operator can fix the cause, such as a quota or a missing permission. */
   | 'ask'
-  /** The request will be refused again, whatever anybody does. */
+  /** The request can never succeed. */
   | 'final';
 
 export interface AwsAnswer extends Error {
   readonly $metadata: { readonly httpStatusCode?: number };
 }
 
-type Rule = readonly [Meaning, code: RegExp, words?: RegExp];
+type Rule = readonly [Meaning, code: RegExp, message?: RegExp];
 
-/** The first that fits. A few codes say several things, and only their words tell which: those come first. */
+/** The first match wins. Some codes are ambiguous without their message, so the rules for those come first. */
 const RULES: readonly Rule[] = [
   ['gone', /^InvalidAMIID\.Unavailable$/, /no longer available/],
   ['wait', /^InvalidAMIID\.Unavailable$/],
   ['there', /^InvalidChangeBatch$/, /already exists/],
   ['gone', /^InvalidChangeBatch$/, /not found/],
   ['gone', /^InvalidSubnet$/, /not found/],
-  // IAM is eventually consistent: EC2 does not see a new profile for some seconds, nor IAM itself a new role.
+  // IAM is eventually consistent: for a few seconds EC2 does not see a new profile, and IAM does not see a new role.
   ['wait', /^InvalidParameterValue$/, /instance ?profile/i],
   ['wait', /^MalformedPolicyDocument$/, /Invalid principal/],
   ['there', /^LimitExceeded$/, /InstanceSessionsPerInstanceProfile/],
   ['wait', /^InvalidParameterValue$/, /not in state|currently in use/],
   ['wait', /^InvalidInstanceID$/, /pending instance/],
-  // An address that a deleted NAT gateway has just let go of.
+  // An Elastic IP address that a deleted NAT gateway has just released.
   ['wait', /^AuthFailure$/, /permission to access the specified resource/],
 
   [
@@ -61,7 +61,7 @@ export const isAnswer = (error: unknown): error is AwsAnswer =>
 
 export function meaningOf({ name, message, $metadata }: AwsAnswer): Meaning {
   const code = answerCode(name);
-  const rule = RULES.find(([, codes, words]) => codes.test(code) && (words?.test(message) ?? true));
+  const rule = RULES.find(([, codes, messages]) => codes.test(code) && (messages?.test(message) ?? true));
   if (rule) return rule[0];
   if (remedyOf(code, message) !== undefined) return 'ask';
   return ($metadata.httpStatusCode ?? 0) >= 500 ? 'retry' : 'final';

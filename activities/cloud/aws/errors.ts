@@ -17,37 +17,36 @@ const NETWORK = new Set([
   'UND_ERR_HEADERS_TIMEOUT',
 ]);
 
-/** A server whose certificate is not (yet) what we trust: it may still be starting. */
+/** TLS certificate errors. They are retried because the server may still be starting. */
 const TLS = /^(CERT_|ERR_TLS_|ERR_SSL_|UNABLE_TO_|DEPTH_ZERO_|SELF_SIGNED_)/;
 
-/** The code of an AWS error, e.g. `InvalidVpcID.NotFound`; empty when it is none. */
+/** The code of an AWS error, e.g. `InvalidVpcID.NotFound`. Empty for any other error. */
 export const cloudErrorCode = (error: unknown): string => (isAnswer(error) ? answerCode(error.name) : '');
 
-const means = (error: unknown, ...meanings: readonly Meaning[]): boolean =>
-  isAnswer(error) && meanings.includes(meaningOf(error));
+const hasClass = (error: unknown, ...classes: readonly Meaning[]): boolean =>
+  isAnswer(error) && classes.includes(meaningOf(error));
 
-/** True when AWS says that the thing does not exist. */
-export const isNotFound = (error: unknown): boolean => means(error, 'gone');
+/** True if AWS reports that the resource does not exist. */
+export const isNotFound = (error: unknown): boolean => hasClass(error, 'gone');
 
-/** True when AWS says that such a thing exists: a repeated create, or somebody else's. */
-export const isAlreadyThere = (error: unknown): boolean => means(error, 'there');
+/** True if AWS reports that the resource already exists, from a repeated create or from another owner. */
+export const isAlreadyThere = (error: unknown): boolean => hasClass(error, 'there');
 
-/** True when AWS turned a request away for now, since something that it needs is not ready or not seen yet. */
-export const isTooEarly = (error: unknown): boolean => means(error, 'wait');
+/** True if AWS rejected the request because a dependency is not ready or not visible yet. */
+export const isTooEarly = (error: unknown): boolean => hasClass(error, 'wait');
 
-/** True when AWS turned a request away since there are too many of its kind. */
-export const isThrottled = (error: unknown): boolean => means(error, 'slower');
+export const isThrottled = (error: unknown): boolean => hasClass(error, 'slower');
 
-/** True when AWS answered that it did nothing; a time-out or a 5xx says nothing about that. */
+/** True if AWS rejected the request, so it had no effect. After a timeout or a 5xx the outcome is unknown. */
 export const isRefusal = (error: unknown): boolean => {
   const status = isAnswer(error) ? (error.$metadata.httpStatusCode ?? 0) : 0;
-  return (status >= 400 && status < 500) || means(error, 'slower', 'ask');
+  return (status >= 400 && status < 500) || hasClass(error, 'slower', 'ask');
 };
 
 const isConnectionLost = (code: unknown): boolean =>
   typeof code === 'string' && (NETWORK.has(code) || TLS.test(code));
 
-/** What becomes of the activity: tried again soon, later, or a question. */
+/** The failure type decides whether the activity is retried soon, is retried later, or waits for an operator. */
 const FAILURE_FOR: Readonly<Record<Meaning, FailureType>> = {
   slower: 'CloudUnavailable',
   retry: 'CloudUnavailable',
@@ -58,30 +57,30 @@ const FAILURE_FOR: Readonly<Record<Meaning, FailureType>> = {
   final: 'CloudRefused',
 };
 
-/** Our failure for what the SDK threw; `undefined` when it is not an answer of the cloud but a bug of ours. */
+/** Converts an SDK error to a `ZonewrightError`. Returns `undefined` unless it is an AWS or network error. */
 export function fromCloudError(action: string, error: unknown): ZonewrightError | undefined {
   if (!(error instanceof Error)) return undefined;
   const { name, code } = error as Error & { readonly code?: string };
   const status = isAnswer(error) ? error.$metadata.httpStatusCode : undefined;
-  const refused = (type: FailureType) =>
+  const toFailure = (type: FailureType) =>
     new ZonewrightError(type, `Cannot ${action}: ${reasonOf(error)}`, {
       cause: error,
       details: { code: answerCode(name), status },
     });
   if (name === 'TimeoutError' || name === 'AbortError' || isConnectionLost(code))
-    return refused('CloudUnavailable');
+    return toFailure('CloudUnavailable');
   if (!isAnswer(error) || status === undefined) {
-    // What undici throws says nothing itself: "fetch failed".
+    // undici throws only "fetch failed"; the error code is in `cause`.
     return error.cause instanceof Error && isConnectionLost((error.cause as { code?: string }).code)
       ? fromCloudError(action, error.cause)
       : undefined;
   }
   const type = FAILURE_FOR[meaningOf(error)];
-  if (type !== 'NotYet') return refused(type);
+  if (type !== 'NotYet') return toFailure(type);
   return new NotYet(`Cannot ${action} yet: ${reasonOf(error)}`, 2_000, { code: answerCode(name) });
 }
 
-/** Awaits a call that unmakes something: that it is gone already is success. */
+/** Awaits a delete request, and treats "not found" as success. */
 export async function unlessGone(call: Promise<unknown>): Promise<void> {
   try {
     await call;
@@ -91,20 +90,21 @@ export async function unlessGone(call: Promise<unknown>): Promise<void> {
 }
 
 /**
- * The same in IAM, which knows no path of what is not there, and denies it to whoever may only change what lies below one.
+ * Like `unlessGone`, for IAM. A missing IAM resource has no path, so a caller whose policy is limited to a path gets
+ * `AccessDenied` instead of "not found".
  *
- * @param look answers nothing where there is no such thing
+ * @param describe returns `undefined` if the resource does not exist
  */
-export async function unlessNowhere(call: Promise<unknown>, look: () => Promise<unknown>): Promise<void> {
+export async function unlessNowhere(call: Promise<unknown>, describe: () => Promise<unknown>): Promise<void> {
   try {
     await unlessGone(call);
   } catch (error) {
     const denied = isAnswer(error) && answerCode(error.name) === 'AccessDenied';
-    if (!denied || (await look()) !== undefined) throw error;
+    if (!denied || (await describe()) !== undefined) throw error;
   }
 }
 
-/** Awaits a look-up: `undefined` when there is no such thing. */
+/** Awaits a read request. Returns `undefined` if the resource does not exist. */
 export async function orAbsent<T>(call: Promise<T>): Promise<T | undefined> {
   try {
     return await call;

@@ -1,36 +1,36 @@
-/** What a look at the cloud finds of what operations make. */
+/** Result types of the resource handlers' `describe` and `leftovers`. */
 
-/** Something in the cloud that may be what a plan asks for. */
+/** An existing resource that may be the one that a plan step asks for. */
 export interface Found<Ref> {
   readonly ref: Ref;
-  /** True when the owner's tags (or, for what bears no tags, its parent and natural name) say that this step made it. */
+  /** True if this step created it, judging by its owner tags or, if it cannot be tagged, by its parent and name. */
   readonly owned: boolean;
-  /** The attempt that made it; 0 where that is not recorded. */
+  /** The activity attempt that created it; 0 if that is not recorded. */
   readonly attempt: number;
   /**
-   * How it differs from the plan: "cidr is 10.0.0.0/16, planned 172.16.0.0/23". Empty when it is as planned, and
-   * when it is only half made, as a crash leaves it: `complete` makes the rest.
+   * Differences from the plan: "cidr is 10.0.0.0/16, planned 172.16.0.0/23". Empty if the resource matches the plan,
+   * and also if a crash left it partly created, in which case the handler's `complete` finishes it.
    */
   readonly mismatch: readonly string[];
-  /** What of the plan is not there, since it is half made or somebody has taken it away. */
+  /** Planned components that are missing, because creation was interrupted or they were deleted later. */
   readonly lacks?: readonly string[];
-  /** On its way out: never adopted, and a removal waits until it is gone. */
+  /** True while it is being deleted. It is then never adopted, and a removal waits until it is gone. */
   readonly leaving?: boolean;
-  /** Of one that is leaving: it gets no further by itself, since its removal was cut short. */
+  /** Only with `leaving`: the deletion was interrupted and will not finish by itself. */
   readonly stalled?: boolean;
 }
 
-/** Something an operation or zone left behind, as a sweep names it. */
+/** A resource that an operation or zone left behind, as found by a sweep. */
 export interface Leftover<Ref = unknown> {
   readonly id: string;
   readonly ref: Ref;
-  /** Step and operation that its tags name; absent where it bears none. */
+  /** The step and operation in its tags; absent if it has no tags. */
   readonly step?: string;
   readonly operation?: string;
   readonly zone?: string;
 }
 
-/** What a sweep looks for: everything of one operation (and of the zone that it is about), of one zone, or of all. */
+/** Selects the resources to sweep: those of an operation (and its zone), of a zone, or of a whole environment. */
 export type SweepScope =
   | { readonly operation: string; readonly zone?: string }
   | { readonly zone: string; readonly environment: string }

@@ -21,7 +21,7 @@ import {
 } from '@aws-sdk/client-ec2';
 import { NEEDS_OUR_TAG } from '../../../domain/aws/worker-roles.ts';
 
-/** Describes resources by id and returns an entry for each one that EC2 lists: its state, where EC2 also lists ended ones. */
+/** Describes resources by id. Returns one entry per resource: its state, for types that EC2 lists after deletion. */
 type Describe = (ec2: EC2Client, ids: string[]) => Promise<readonly unknown[] | undefined>;
 
 /** By the prefix of the id: the error code for a missing resource, and how to describe it. */
@@ -97,7 +97,7 @@ const TYPES: Readonly<Record<string, readonly [notFound: string, describe: Descr
 
 const stateOf = ({ State }: { readonly State?: string | undefined }): string | undefined => State;
 
-/** EC2 lists some resources for a while after their end, possibly without tags. */
+/** EC2 lists some resources for a while after their deletion, possibly without tags. */
 const isEnded = (state: unknown): boolean =>
   typeof state === 'string' && /^(terminated|deleted|deregistered)$/i.test(state);
 

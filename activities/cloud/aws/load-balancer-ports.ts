@@ -1,4 +1,4 @@
-/** The ports of a load balancer: each is a target group, its targets, and a listener. */
+/** Manages the ports of a load balancer. Each port has a target group, its targets and a listener. */
 import {
   CreateListenerCommand,
   CreateTargetGroupCommand,
@@ -22,31 +22,31 @@ type Plan = PlanOf<'load-balancer'>;
 
 export interface BalancedPort {
   readonly port: number;
-  /** ARNs. */
+  /** ARNs of the target group and the listener. */
   readonly group: string;
   readonly listener?: string | undefined;
-  /** `initial`, `healthy`, `unhealthy`, `draining` …, by address. */
+  /** Health state by target address: `initial`, `healthy`, `unhealthy`, `draining`, … */
   readonly targets: ReadonlyMap<string, string>;
 }
 
-/** The quickest that there is: a target is known to be dead after ten seconds. */
-const CHECKS = {
+/** The fastest health check that AWS allows: a dead target is detected after ten seconds. */
+const HEALTH_CHECK = {
   HealthCheckIntervalSeconds: 5,
   HealthCheckTimeoutSeconds: 4,
   HealthyThresholdCount: 2,
   UnhealthyThresholdCount: 2,
 };
 
-/** Name of the load balancer that a group was made for, whether they are joined or not. */
+/** Name of the load balancer that a target group was created for, even if the group is not attached to it. */
 export const balancerOf = ({ TargetGroupName = '' }: TargetGroup): string =>
   TargetGroupName.replace(/-\d+$/, '');
 
 export const allGroups = (client: Clients['elb'], abortSignal: AbortSignal): Promise<TargetGroup[]> =>
   everything(paginateDescribeTargetGroups({ client }, {}, { abortSignal }), (page) => page.TargetGroups);
 
-/** Those that are not on their way out. */
-export const targetsOf = (there: BalancedPort | undefined): string[] =>
-  [...(there?.targets ?? [])].flatMap(([address, state]) => (state.endsWith('draining') ? [] : [address]));
+/** Addresses of the targets that are not draining. */
+export const targetsOf = (existing: BalancedPort | undefined): string[] =>
+  [...(existing?.targets ?? [])].flatMap(([address, state]) => (state.endsWith('draining') ? [] : [address]));
 
 export class BalancedPorts {
   readonly #client: Clients['elb'];
@@ -86,16 +86,16 @@ export class BalancedPorts {
     );
   }
 
-  /** Adds what is missing. A listener comes last: where there is one, all before it was done. */
+  /** Creates whatever is missing. The listener is created last, so a port that has one is fully configured. */
   async open(plan: Plan, tags: Readonly<Record<string, string>>): Promise<void> {
     const [all, Tags] = [await this.list(), tagList(tags)];
     for (const Port of plan.ports) {
-      const there = all.find(({ port }) => port === Port);
-      const TargetGroupArn = there?.group ?? (await this.#group(plan, Port, Tags));
-      const Targets = plan.targets.filter((one) => !targetsOf(there).includes(one)).map((Id) => ({ Id }));
+      const existing = all.find(({ port }) => port === Port);
+      const TargetGroupArn = existing?.group ?? (await this.#group(plan, Port, Tags));
+      const Targets = plan.targets.filter((one) => !targetsOf(existing).includes(one)).map((Id) => ({ Id }));
       if (Targets.length > 0)
         await this.#client.send(new RegisterTargetsCommand({ TargetGroupArn, Targets }), this.#call);
-      if (there?.listener !== undefined) continue;
+      if (existing?.listener !== undefined) continue;
       const Attributes = tagList({
         'preserve_client_ip.enabled': String(plan.showsClients),
         'load_balancing.cross_zone.enabled': 'true',
@@ -128,7 +128,7 @@ export class BalancedPorts {
       Protocol: 'TCP',
       Port,
       Tags,
-      ...CHECKS,
+      ...HEALTH_CHECK,
       HealthCheckProtocol: healthPath ? 'HTTPS' : 'TCP',
       HealthCheckPath: healthPath,
     });
@@ -136,13 +136,13 @@ export class BalancedPorts {
     return given(TargetGroups[0]?.TargetGroupArn, 'TargetGroupArn');
   }
 
-  async drain(there: BalancedPort, addresses: readonly string[]): Promise<void> {
-    const Targets = targetsOf(there)
+  async drain(existing: BalancedPort, addresses: readonly string[]): Promise<void> {
+    const Targets = targetsOf(existing)
       .filter((one) => addresses.includes(one))
       .map((Id) => ({ Id }));
     if (Targets.length > 0)
       await this.#client.send(
-        new DeregisterTargetsCommand({ TargetGroupArn: there.group, Targets }),
+        new DeregisterTargetsCommand({ TargetGroupArn: existing.group, Targets }),
         this.#call,
       );
   }

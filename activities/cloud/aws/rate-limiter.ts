@@ -4,97 +4,97 @@ import { ZonewrightError } from '../../../domain/errors.ts';
 import type { Client } from './read-requests.ts';
 import { isThrottled } from './errors.ts';
 
-/** So long a request waits for its turn. Then its activity fails, and is tried again later and later. */
+/** Maximum wait in the rate limiter. After that the activity fails, and Temporal retries it with backoff. */
 export const LONGEST_WAIT_MS = 10_000;
 
-/** Once AWS has refused nothing for so long, nobody waits. The SDK's limiter alone holds back bursts for ever after. */
-const CALM_MS = 60_000;
+/** Rate limiting ends after this long without throttling. The SDK's limiter alone would delay bursts forever. */
+const COOL_DOWN_MS = 60_000;
 
-/** No API that we use is refilled more slowly by AWS; the SDK would begin at one request in two seconds. */
-const FEWEST_A_SECOND = 2;
+/** The lowest refill rate of any AWS API that zonewright uses. The SDK's default is one request in two seconds. */
+const MIN_REQUESTS_PER_SECOND = 2;
 
 /**
- * How fast AWS is asked for something, by all activities of a process together. As fast as they like, until AWS refuses
- * a request because there are too many; from then on one after the other, at the rate that the SDK's limiter finds out.
+ * Limits the AWS request rate of all activities in a process. There is no limit until AWS throttles a request. After
+ * that, requests are sent in FIFO order at the rate that the SDK's adaptive limiter estimates.
  */
 export class Pace {
-  readonly #limiter = new DefaultRateLimiter({ minFillRate: FEWEST_A_SECOND });
-  readonly #line = new Set<PromiseWithResolvers<void>>();
-  #heldUntil = 0;
-  #admits = false;
+  readonly #limiter = new DefaultRateLimiter({ minFillRate: MIN_REQUESTS_PER_SECOND });
+  readonly #queue = new Set<PromiseWithResolvers<void>>();
+  #limitedUntil = 0;
+  #isAdmitting = false;
 
   /**
    * Returns when the request may be sent.
    *
-   * @throws {ZonewrightError} `CloudUnavailable` when its turn does not come in time; the signal's reason on an abort
+   * @throws {ZonewrightError} `CloudUnavailable` if the wait times out; the signal's reason on an abort
    */
   async turn(request: string, signal?: AbortSignal): Promise<void> {
-    if (Date.now() >= this.#heldUntil) return;
-    const place = Promise.withResolvers<void>();
-    const giveUp = setTimeout(() => place.reject(tooMany(request)), LONGEST_WAIT_MS);
-    const abort = () => place.reject(signal?.reason);
+    if (Date.now() >= this.#limitedUntil) return;
+    const waiter = Promise.withResolvers<void>();
+    const timeout = setTimeout(() => waiter.reject(timeoutError(request)), LONGEST_WAIT_MS);
+    const abort = () => waiter.reject(signal?.reason);
     signal?.addEventListener('abort', abort);
-    this.#line.add(place);
+    this.#queue.add(waiter);
     void this.#admit();
     try {
-      await place.promise;
+      await waiter.promise;
     } finally {
-      this.#line.delete(place);
-      clearTimeout(giveUp);
+      this.#queue.delete(waiter);
+      clearTimeout(timeout);
       signal?.removeEventListener('abort', abort);
     }
   }
 
-  /** Learns from an answer of AWS. */
+  /** Adjusts the rate after a response. */
   answered(isThrottled: boolean): void {
-    if (isThrottled) this.#heldUntil = Date.now() + CALM_MS;
+    if (isThrottled) this.#limitedUntil = Date.now() + COOL_DOWN_MS;
     this.#limiter.updateClientSendingRate(isThrottled ? { errorType: 'THROTTLING' } : {});
   }
 
-  /** Only the first in line waits for the limiter: who gives up takes no turn from the others. */
+  /** Only the head of the queue waits for a token, so a request that gives up does not use one. */
   async #admit(): Promise<void> {
-    if (this.#admits) return;
-    this.#admits = true;
-    while (this.#line.size > 0) {
+    if (this.#isAdmitting) return;
+    this.#isAdmitting = true;
+    while (this.#queue.size > 0) {
       await this.#limiter.getSendToken();
-      const [first] = this.#line;
-      if (first) this.#line.delete(first);
+      const [first] = this.#queue;
+      if (first) this.#queue.delete(first);
       first?.resolve();
     }
-    this.#admits = false;
+    this.#isAdmitting = false;
   }
 }
 
-const tooMany = (request: string): ZonewrightError =>
+const timeoutError = (request: string): ZonewrightError =>
   new ZonewrightError(
     'CloudUnavailable',
-    `Cannot send ${request}: AWS takes fewer than are asked for, and its turn did not come within ${LONGEST_WAIT_MS / 1_000} s`,
+    `Cannot send ${request}: AWS is throttling requests; timed out after ${LONGEST_WAIT_MS / 1_000} s in the rate limiter`,
   );
 
 /**
- * Lets a client's requests wait for their turn, before they are signed and before the lease is asked for.
+ * Adds rate limiting to a client. Requests wait before they are signed and before the fence is checked.
  *
- * @param budget what AWS counts a request under: EC2 each API for itself, other services all of theirs together
+ * @param bucketOf returns a request's rate limit bucket. EC2 throttles each action separately, other services as a whole.
  */
-export function paced<C extends Client>(client: C, budget: (request: string) => string = () => ''): C {
-  const paces = new Map<string, Pace>();
-  const paceOf = (request: string) => {
-    const pace = paces.get(budget(request)) ?? new Pace();
-    paces.set(budget(request), pace);
-    return pace;
+export function paced<C extends Client>(client: C, bucketOf: (request: string) => string = () => ''): C {
+  const limiters = new Map<string, Pace>();
+  const limiterOf = (request: string) => {
+    const limiter = limiters.get(bucketOf(request)) ?? new Pace();
+    limiters.set(bucketOf(request), limiter);
+    return limiter;
   };
   client.middlewareStack.add(
     (next, { commandName = '' }) =>
       async (args) => {
         const request = commandName.replace(/Command$/, '');
-        const pace = paceOf(request);
-        await pace.turn(request, atWork.getStore()?.cancellationSignal);
+        const limiter = limiterOf(request);
+        await limiter.turn(request, atWork.getStore()?.cancellationSignal);
         try {
-          const answer = await next(args);
-          pace.answered(false);
-          return answer;
+          const response = await next(args);
+          limiter.answered(false);
+          return response;
         } catch (error) {
-          pace.answered(isThrottled(error));
+          limiter.answered(isThrottled(error));
           throw error;
         }
       },

@@ -13,14 +13,14 @@ import type { DnsRecord } from '../../../domain/resources/dns-records.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
 import { orAbsent } from './errors.ts';
 
-type Place = Pick<
+type PageStart = Pick<
   ListResourceRecordSetsCommandInput,
   'StartRecordName' | 'StartRecordType' | 'StartRecordIdentifier'
 >;
 
-/** All record sets of a hosted zone. Sets of one name and type, as weighted ones, are told apart by an identifier. */
+/** Lists all record sets of a hosted zone. Weighted sets share a name and type, so paging also needs the identifier. */
 export const recordSetsOf = (route53: Route53Client, HostedZoneId: string, signal: AbortSignal) =>
-  allPages<ResourceRecordSet, Place>(async (from) => {
+  allPages<ResourceRecordSet, PageStart>(async (from) => {
     const command = new ListResourceRecordSetsCommand({ HostedZoneId, ...from });
     const page = await route53.send(command, { abortSignal: signal });
     const next = {
@@ -31,7 +31,7 @@ export const recordSetsOf = (route53: Route53Client, HostedZoneId: string, signa
     return { items: page.ResourceRecordSets ?? [], next: page.IsTruncated ? next : undefined };
   });
 
-/** Changes a zone as one batch, which takes effect whole or not at all. Answers the id of the change. */
+/** Applies changes to a hosted zone as one atomic batch. Returns the change id. */
 export async function changeRecords(
   route53: Route53Client,
   HostedZoneId: string,
@@ -44,22 +44,22 @@ export async function changeRecords(
   return ChangeInfo?.Id?.split('/').at(-1);
 }
 
-/** Why a change has not reached all name servers yet; nothing once it has. */
+/** Returns a reason to wait while a change has not reached all name servers, and `undefined` once it has. */
 export async function changeIsPending(
   route53: Route53Client,
   changeId: string | undefined,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   if (changeId === undefined) return undefined;
-  const answer = await orAbsent(
+  const response = await orAbsent(
     route53.send(new GetChangeCommand({ Id: changeId }), { abortSignal: signal }),
   );
-  // Route 53 forgets changes that are long in sync.
-  if (answer === undefined || answer.ChangeInfo?.Status === 'INSYNC') return undefined;
-  return `change "${changeId}" of DNS records is ${answer.ChangeInfo?.Status ?? 'pending'}`;
+  // Route 53 no longer lists changes that have been in sync for a long time.
+  if (response === undefined || response.ChangeInfo?.Status === 'INSYNC') return undefined;
+  return `DNS record change "${changeId}" is ${response.ChangeInfo?.Status ?? 'pending'}`;
 }
 
-/** Empties a zone but for the records that Route 53 itself keeps at its apex. */
+/** Deletes all records of a hosted zone except the SOA and NS records at its apex, which Route 53 manages. */
 export async function deleteAllRecords(
   route53: Route53Client,
   id: string,
@@ -69,26 +69,26 @@ export async function deleteAllRecords(
   const apex = sets.find(({ Type }) => Type === 'SOA')?.Name;
   const own = sets.filter(({ Name, Type }) => !(Name === apex && (Type === 'SOA' || Type === 'NS')));
   const changes = own.map((set): Change => ({ Action: 'DELETE', ResourceRecordSet: set }));
-  for (const batch of batchesOf(changes)) await changeRecords(route53, id, batch, signal);
+  for (const batch of splitIntoBatches(changes)) await changeRecords(route53, id, batch, signal);
 }
 
 /** https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DNSLimitations.html#limits-api-requests-changeresourcerecordsets */
 const BATCH = { records: 1_000, characters: 32_000 };
 
-/** Changes in requests that Route 53 takes. */
-function batchesOf(changes: readonly Change[]): Change[][] {
+/** Splits changes into batches that fit Route 53's request limits. */
+function splitIntoBatches(changes: readonly Change[]): Change[][] {
   const batches: Change[][] = [];
-  let room = { records: 0, characters: 0 };
+  let remaining = { records: 0, characters: 0 };
   for (const change of changes) {
     const values = change.ResourceRecordSet?.ResourceRecords ?? [];
     const records = Math.max(1, values.length);
     const characters = values.reduce((sum, { Value = '' }) => sum + Value.length, 0);
-    if (records > room.records || characters > room.characters) {
+    if (records > remaining.records || characters > remaining.characters) {
       batches.push([]);
-      room = { ...BATCH };
+      remaining = { ...BATCH };
     }
     batches.at(-1)?.push(change);
-    room = { records: room.records - records, characters: room.characters - characters };
+    remaining = { records: remaining.records - records, characters: remaining.characters - characters };
   }
   return batches;
 }
@@ -98,7 +98,7 @@ type Planned = DnsRecord &
     readonly aliasIn?: string | undefined;
   };
 
-/** A planned record as Route 53 takes it. */
+/** Converts a planned record to a Route 53 record set. */
 export const recordSetOf = ({ weighted, aliasIn, ...record }: Planned): ResourceRecordSet => ({
   Name: `${record.name}.`,
   Type: record.type,
@@ -119,18 +119,18 @@ export const recordSetOf = ({ weighted, aliasIn, ...record }: Planned): Resource
       }),
 });
 
-/** Text records are quoted, in pieces of at most 255 characters. */
+/** TXT values are quoted, in pieces of at most 255 characters. */
 function valueText(type: DnsRecord['type'], value: string): string {
   if (type !== 'TXT' || value.startsWith('"')) return value;
   const pieces = value.match(/.{1,255}/gs) ?? [''];
   return pieces.map((piece) => `"${piece.replaceAll(/["\\]/g, '\\$&')}"`).join(' ');
 }
 
-/** Name and type, which are unique in a zone. */
+/** Identifies a record in a hosted zone by name and type. */
 export const recordKey = (name: string | undefined, type: string | undefined): string =>
   `${plainName(name)} ${type}`;
 
-/** Values without order, to compare by. */
+/** The values of a record set, sorted for comparison. */
 export const valuesOf = (set: ResourceRecordSet): string[] =>
   (set.AliasTarget ? [{ Value: set.AliasTarget.DNSName }] : (set.ResourceRecords ?? []))
     .map(({ Value = '' }) => Value.replace(/\.$/, ''))

@@ -1,23 +1,23 @@
-/** Writes down what AWS is asked and what it answers: a first run on an account teaches more than anybody remembers of it. */
+/** Records AWS requests and responses in the file named by `ZONEWRIGHT_RECORD`, to analyze a run on a real account. */
 import { createHash } from 'node:crypto';
 import { appendFileSync } from 'node:fs';
 import type { Client } from './read-requests.ts';
 
-/** One request and its answer, a line of the file. */
+/** One line of the file: a request and its response. */
 export interface RecordedCall {
   readonly at: string;
-  /** As the SDK calls its package: `EC2`, `S3`. */
+  /** The SDK client's name: `EC2`, `S3`. */
   readonly service: string;
   readonly operation: string;
   readonly input: unknown;
   readonly output?: unknown;
-  /** Code and status, where it was refused. */
+  /** Error code and HTTP status, if the request failed. */
   readonly refused?: { readonly code: string; readonly status: number | undefined };
 }
 
 /**
- * Lets a client write each of its calls to a file, as they end. No secret is in it: what is content and not a name is
- * replaced by its digest, and numbers of accounts by zeros.
+ * Makes a client append each completed call to a file. The file holds no secrets: payloads are replaced by their
+ * digest, and account ids by zeros.
  */
 export function recorded<C extends Client>(client: C, file = process.env['ZONEWRIGHT_RECORD']): C {
   if (file === undefined) return client;
@@ -30,8 +30,8 @@ export function recorded<C extends Client>(client: C, file = process.env['ZONEWR
           operation: commandName.replace(/Command$/, ''),
           input: args.input,
         };
-        const write = (ended: Partial<RecordedCall>) =>
-          appendFileSync(file, `${JSON.stringify(redacted({ ...call, ...ended }))}\n`, { mode: 0o600 });
+        const write = (outcome: Partial<RecordedCall>) =>
+          appendFileSync(file, `${JSON.stringify(redacted({ ...call, ...outcome }))}\n`, { mode: 0o600 });
         try {
           const result = await next(args);
           const { $metadata: _, ...output } = result.output as { readonly $metadata?: unknown };
@@ -48,10 +48,10 @@ export function recorded<C extends Client>(client: C, file = process.env['ZONEWR
   return client;
 }
 
-/** What is content: of objects, machines and keys. Policies are none: AWS takes them by what they say. */
+/** Fields that hold object bodies, user data or keys. Policies are kept, because AWS validates their content. */
 const CONTENT = /^(Body|UserData|Plaintext|CiphertextBlob|SecretAccessKey|SessionToken)$/;
 
-/** IAM answers policies as URLs have them. */
+/** Matches an account id, also in the URL-encoded policies that IAM returns. */
 const ACCOUNT = /(\b|%3A)\d{12}(?=\b|%3A)/gi;
 
 function redacted(value: unknown, name = ''): unknown {
@@ -64,7 +64,7 @@ function redacted(value: unknown, name = ''): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, redacted(one, key)]));
 }
 
-/** Of a stream there is none: whoever reads it takes it from the request. */
+/** A stream gets no digest, because reading it here would consume the request's body. */
 const digestOf = (content: unknown): string =>
   typeof content === 'string' || content instanceof Uint8Array
     ? `sha256:${createHash('sha256').update(content).digest('hex').slice(0, 12)}`

@@ -1,10 +1,10 @@
-/** Tells what AWS is asked, and how and how fast it answers. */
+/** Metrics for the outcome and latency of AWS requests, and for services that exceed their etcd quota. */
 import type { HandlerExecutionContext } from '@smithy/types';
 import type { MetricMeter } from '@temporalio/common';
 import { isAnswer, meaningOf, type Meaning } from './error-classes.ts';
 import type { Client } from './read-requests.ts';
 
-/** How a request ended, in the words of monitoring. */
+/** The value of the `outcome` label for each error class. */
 const OUTCOMES: Readonly<Record<Meaning, string>> = {
   slower: 'throttled',
   retry: 'unavailable',
@@ -17,47 +17,38 @@ const OUTCOMES: Readonly<Record<Meaning, string>> = {
 
 export const REQUEST_SECONDS = 'zonewright_aws_request_seconds';
 
-/** As AWS calls them: `EC2`, `DescribeVpcs`. */
+/** AWS's names, e.g. `EC2` and `DescribeVpcs`. */
 export interface AwsRequest {
   readonly service: string;
   readonly action: string;
 }
 
-/** Is told of a request once it has ended, in the context of who sent it. */
+/** Called after each request, in the async context of the request's sender. */
 export type RequestListener = (request: AwsRequest, outcome: string, tookMs: number) => void;
 
-/** Counts requests by how they ended. */
+/** Records request counts by outcome, and request latency. */
 export function requestMetrics(meter: MetricMeter): RequestListener {
-  const requests = meter.createCounter(
-    'zonewright_aws_requests_total',
-    undefined,
-    'Requests to AWS, by how they ended',
-  );
-  const seconds = meter.createHistogram(
-    REQUEST_SECONDS,
-    'float',
-    undefined,
-    'Time until AWS had answered a request',
-  );
+  const requests = meter.createCounter('zonewright_aws_requests_total', undefined, 'AWS requests by outcome');
+  const seconds = meter.createHistogram(REQUEST_SECONDS, 'float', undefined, 'Latency of AWS requests');
   return ({ service, action }, outcome, tookMs) => {
     requests.add(1, { service, action, outcome });
     seconds.record(tookMs / 1_000, { service, action });
   };
 }
 
-/** Says which services may write nothing to the zone's etcd any more; 0 of those that may again. */
+/** Returns a function that sets the gauge to 1 for services over their etcd quota, and back to 0 once they are not. */
 export function overfullMetric(meter: MetricMeter): (services: readonly string[]) => void {
   const overfull = meter.createGauge(
     'zonewright_service_overfull',
     'int',
     undefined,
-    'Whether a service keeps so much in the etcd of the zone that it may write no more',
+    'Whether a service is over its quota in the discovery etcd and may no longer write',
   );
-  let before: readonly string[] = [];
+  let previous: readonly string[] = [];
   return (services) => {
-    for (const service of before) overfull.set(0, { service });
+    for (const service of previous) overfull.set(0, { service });
     for (const service of services) overfull.set(1, { service });
-    before = services;
+    previous = services;
   };
 }
 
@@ -66,7 +57,7 @@ const requestOf = ({ clientName = '', commandName = '' }: HandlerExecutionContex
   action: commandName.replace(/Command$/, ''),
 });
 
-/** Lets a client tell of its requests. What waits for its turn, or may not be sent, is none. */
+/** Reports a client's requests to listeners. Excludes rate limiter waits and requests that the guard rejects. */
 export function measured<C extends Client>(client: C, listeners: readonly RequestListener[]): C {
   const sentAt = new WeakMap<object, number>();
   client.middlewareStack.add(
@@ -78,17 +69,18 @@ export function measured<C extends Client>(client: C, listeners: readonly Reques
   );
   client.middlewareStack.add(
     (next, request) => async (args) => {
-      const ended = (outcome: string): void => {
-        const began = sentAt.get(request);
-        if (began === undefined) return;
-        for (const tell of listeners) tell(requestOf(request), outcome, performance.now() - began);
+      const report = (outcome: string): void => {
+        const startedAt = sentAt.get(request);
+        if (startedAt === undefined) return;
+        for (const listener of listeners)
+          listener(requestOf(request), outcome, performance.now() - startedAt);
       };
       try {
-        const answer = await next(args);
-        ended('ok');
-        return answer;
+        const response = await next(args);
+        report('ok');
+        return response;
       } catch (error) {
-        ended(isAnswer(error) ? OUTCOMES[meaningOf(error)] : 'unanswered');
+        report(isAnswer(error) ? OUTCOMES[meaningOf(error)] : 'unanswered');
         throw error;
       }
     },

@@ -11,16 +11,16 @@ import type { PlanOf } from '../../../domain/resources/index.ts';
 
 type PlannedRule = PlanOf<'security-group-rules'>['ingress'][number];
 
-/** One rule with one peer; EC2 groups them by port. */
+/** A security group rule with a single peer. EC2 groups such rules by port. */
 export interface Rule extends Omit<PlannedRule, 'description'> {
   readonly direction: 'ingress' | 'egress';
   readonly description?: string | undefined;
 }
 
-/** What EC2 gives every new group. */
+/** The rule that EC2 adds to every new security group. */
 export const DEFAULT_EGRESS: Rule = { direction: 'egress', protocol: '-1', peer: { cidr: '0.0.0.0/0' } };
 
-/** All rules of a group, as EC2 has them. */
+/** Flattens a security group's permissions into single-peer rules. */
 export function rulesOf(group: SecurityGroup): Rule[] {
   const expand = (direction: Rule['direction'], permissions: IpPermission[] | undefined) =>
     (permissions ?? []).flatMap((permission) => rulesOfPermission(direction, permission));
@@ -51,55 +51,55 @@ function rulesOfPermission(direction: Rule['direction'], permission: IpPermissio
   ];
 }
 
-/** What makes two rules one to EC2: everything but the description. */
+/** Identifies a rule. EC2 treats rules that differ only in their description as the same rule. */
 export const ruleKey = ({ direction, protocol, fromPort, toPort, peer }: Rule): string => {
   const ports = protocol === '-1' ? '' : ` ${fromPort ?? -1}-${toPort ?? -1}`;
   return `${direction} ${protocol}${ports} ${'cidr' in peer ? peer.cidr : peer.securityGroupId}`;
 };
 
-/** With the description also where rules are taken away: emulators compare it, though AWS does not. */
+/** Includes the description even when revoking: emulators compare it, although AWS does not. */
 function permissionOf(rule: Rule): IpPermission {
   const { protocol, fromPort, toPort, peer, description } = rule;
-  const said = description === undefined ? {} : { Description: description };
+  const described = description === undefined ? {} : { Description: description };
   return {
     IpProtocol: protocol,
     ...(protocol === '-1' ? {} : { FromPort: fromPort ?? -1, ToPort: toPort ?? -1 }),
     ...('cidr' in peer
-      ? { IpRanges: [{ CidrIp: peer.cidr, ...said }] }
-      : { UserIdGroupPairs: [{ GroupId: peer.securityGroupId, ...said }] }),
+      ? { IpRanges: [{ CidrIp: peer.cidr, ...described }] }
+      : { UserIdGroupPairs: [{ GroupId: peer.securityGroupId, ...described }] }),
   };
 }
 
-/** Adds rules by at most two calls. */
+/** Adds rules with at most two requests. */
 export async function authorize(
   ec2: EC2Client,
   GroupId: string,
   rules: readonly Rule[],
   signal: AbortSignal,
 ): Promise<void> {
-  const of = (direction: Rule['direction']) => ({
+  const requestFor = (direction: Rule['direction']) => ({
     GroupId,
     IpPermissions: rules.filter((rule) => rule.direction === direction).map(permissionOf),
   });
-  const [ingress, egress] = [of('ingress'), of('egress')];
+  const [ingress, egress] = [requestFor('ingress'), requestFor('egress')];
   if (ingress.IpPermissions.length > 0)
     await ec2.send(new AuthorizeSecurityGroupIngressCommand(ingress), { abortSignal: signal });
   if (egress.IpPermissions.length > 0)
     await ec2.send(new AuthorizeSecurityGroupEgressCommand(egress), { abortSignal: signal });
 }
 
-/** Takes rules away by at most two calls. */
+/** Removes rules with at most two requests. */
 export async function revoke(
   ec2: EC2Client,
   GroupId: string,
   rules: readonly Rule[],
   signal: AbortSignal,
 ): Promise<void> {
-  const of = (direction: Rule['direction']) => ({
+  const requestFor = (direction: Rule['direction']) => ({
     GroupId,
     IpPermissions: rules.filter((rule) => rule.direction === direction).map(permissionOf),
   });
-  const [ingress, egress] = [of('ingress'), of('egress')];
+  const [ingress, egress] = [requestFor('ingress'), requestFor('egress')];
   if (ingress.IpPermissions.length > 0)
     await ec2.send(new RevokeSecurityGroupIngressCommand(ingress), { abortSignal: signal });
   if (egress.IpPermissions.length > 0)

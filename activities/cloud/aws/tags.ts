@@ -6,14 +6,14 @@ import type { Found, Leftover, SweepScope } from './found.ts';
 type Tags = Readonly<Record<string, string>>;
 type TagPairs = readonly { Key?: string | undefined; Value?: string | undefined }[] | undefined;
 
-/** EC2's and IAM's list of tags as a record. */
+/** Converts an EC2 or IAM tag list to a record. */
 export const tagsOf = (list: TagPairs): Record<string, string> =>
   Object.fromEntries((list ?? []).map(({ Key, Value }) => [Key ?? '', Value ?? '']));
 
 export const tagList = (tags: Tags): { Key: string; Value: string }[] =>
   Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
 
-/** Tags that EC2 writes in the same call that makes the resource. */
+/** Tag specifications that make EC2 tag a resource in the request that creates it. */
 export const tagAtCreation = (tags: Tags, ...types: ResourceType[]): TagSpecification[] =>
   types.map((ResourceType) => ({ ResourceType, Tags: tagList(tags) }));
 
@@ -22,32 +22,32 @@ const tagFilter = (key: string, value: string): Filter => ({
   Values: [value],
 });
 
-/** Filters that find what one step made. */
+/** Filters for the resources that one step created. */
 export const ownerFilters = (owner: Owner): Filter[] => [
   tagFilter('operation', owner.operation),
   tagFilter('step', owner.step),
   tagFilter('incarnation', String(owner.incarnation)),
 ];
 
-/** Filters that find everything of an operation or a zone. */
+/** Filters for all resources of an operation or a zone. */
 export const scopeFilters = (scope: SweepScope): Filter[] =>
   Object.entries(scope).map(([key, value]) => tagFilter(key, String(value)));
 
 export const inScope = (scope: SweepScope, tags: Tags): boolean =>
   Object.entries(scope).every(([key, value]) => tags[TAG_PREFIX + key] === value);
 
-/** A pair of what is there and what the plan says; equal pairs are no difference. */
+/** The actual and the planned value of each property to compare. */
 export type Compared = Readonly<Record<string, readonly [actual: unknown, planned: unknown]>>;
 
 export const differences = (compared: Compared): string[] =>
   Object.entries(compared)
     .filter(([, [actual, planned]]) => JSON.stringify(actual) !== JSON.stringify(planned))
-    .map(([what, [actual, planned]]) => `${what} is ${text(actual)}, planned ${text(planned)}`);
+    .map(([property, [actual, planned]]) => `${property} is ${text(actual)}, planned ${text(planned)}`);
 
 const text = (value: unknown): string =>
   value === undefined ? 'none' : typeof value === 'string' ? value : JSON.stringify(value);
 
-/** Something with tags, as `Effect.describe` answers it. */
+/** Builds a resource handler's `describe` result for a tagged resource. */
 export function foundByTags<Ref>(owner: Owner, tags: TagPairs, ref: Ref, compared: Compared): Found<Ref> {
   const record = tagsOf(tags);
   return {
@@ -58,7 +58,7 @@ export function foundByTags<Ref>(owner: Owner, tags: TagPairs, ref: Ref, compare
   };
 }
 
-/** Something with tags, as `Effect.leftovers` answers it. */
+/** Builds a resource handler's `leftovers` entry for a tagged resource. */
 export function leftoverOf<Ref extends { readonly id: string }>(ref: Ref, tags: Tags): Leftover<Ref> {
   const step = tags[`${TAG_PREFIX}step`];
   const operation = tags[`${TAG_PREFIX}operation`];
@@ -73,15 +73,15 @@ export function leftoverOf<Ref extends { readonly id: string }>(ref: Ref, tags: 
 }
 
 /**
- * A field that AWS always answers, although its types say "or undefined".
+ * Unwraps a response field that AWS always returns but the SDK types as optional.
  *
- * @throws {ZonewrightError} `CloudUnavailable` when it is missing all the same
+ * @throws {ZonewrightError} `CloudUnavailable` if the field is missing
  */
 export function given<T>(value: T | undefined, field: string): T {
   if (value !== undefined) return value;
-  throw new ZonewrightError('CloudUnavailable', `Cannot read the answer of AWS: it has no "${field}"`);
+  throw new ZonewrightError('CloudUnavailable', `Cannot read the AWS response: field "${field}" is missing`);
 }
 
-/** The part of `Found` that says what is missing; empty where nothing is. */
+/** Builds the `lacks` field of a `describe` result; omits it if nothing is missing. */
 export const lacking = (lacks: readonly string[] = []): Pick<Found<unknown>, 'lacks'> =>
   lacks.length === 0 ? {} : { lacks };

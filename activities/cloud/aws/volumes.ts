@@ -13,12 +13,12 @@ import { given } from './tags.ts';
 type Plan = PlanOf<'instance'>;
 
 /**
- * What AWS is told; the machine finds it by what is on it, since the name that it sees is another on most instances.
+ * The device name passed to AWS. Most instance types expose another name, so the machine finds the disk by its content.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/device_naming.html
  */
 const DATA_DEVICE = '/dev/sdf';
 
-/** Volumes of a machine as its launch asks for them; what outlives it is attached later. */
+/** Block device mappings for launching an instance. Volumes that outlive the instance are attached later. */
 export const volumesOf = async (
   ec2: EC2Client,
   { imageId, root }: Plan,
@@ -27,16 +27,16 @@ export const volumesOf = async (
   root === undefined ? [] : [await rootMapping(ec2, imageId, root, signal)];
 
 /**
- * Attaches a volume that was there before. Refused while the machine is pending, or another one has the volume: the
- * activity comes back then.
+ * Attaches an existing volume. EC2 rejects this while the instance is pending or the volume is attached to another
+ * instance; the activity is then retried.
  */
 export async function attachVolume(
   ec2: EC2Client,
   { volumeId, instanceId }: { readonly volumeId: string; readonly instanceId: string },
   signal: AbortSignal,
 ): Promise<void> {
-  const look = new DescribeVolumesCommand({ VolumeIds: [volumeId] });
-  const volume = given((await ec2.send(look, { abortSignal: signal })).Volumes?.[0], 'Volumes');
+  const describe = new DescribeVolumesCommand({ VolumeIds: [volumeId] });
+  const volume = given((await ec2.send(describe, { abortSignal: signal })).Volumes?.[0], 'Volumes');
   if (volume.Attachments?.some(({ InstanceId }) => InstanceId === instanceId)) return;
   const command = new AttachVolumeCommand({
     VolumeId: volumeId,
@@ -47,8 +47,8 @@ export async function attachVolume(
 }
 
 /**
- * Its device is called as the image says: under another name it would be a second volume. It is never smaller than the image's,
- * which EC2 would refuse.
+ * The root volume's mapping. It must use the image's root device name, or EC2 would add a second volume. Its size is at
+ * least that of the image's volume, because EC2 rejects a smaller one.
  */
 async function rootMapping(
   ec2: EC2Client,
@@ -58,11 +58,15 @@ async function rootMapping(
 ): Promise<BlockDeviceMapping> {
   const image = await imageOf(ec2, imageId, signal);
   const DeviceName = given(image.RootDeviceName, 'RootDeviceName');
-  const least = image.BlockDeviceMappings?.find((one) => one.DeviceName === DeviceName)?.Ebs?.VolumeSize ?? 0;
-  return { DeviceName, Ebs: { ...ebs(encrypted, volume), VolumeSize: Math.max(least, volume.sizeGib ?? 0) } };
+  const minSize =
+    image.BlockDeviceMappings?.find((one) => one.DeviceName === DeviceName)?.Ebs?.VolumeSize ?? 0;
+  return {
+    DeviceName,
+    Ebs: { ...ebs(encrypted, volume), VolumeSize: Math.max(minSize, volume.sizeGib ?? 0) },
+  };
 }
 
-/** The last that a client has asked for: the volumes of an image never change, and many machines are started from one. */
+/** Caches each client's last image: an image's volumes never change, and many instances launch from the same image. */
 const lastImage = new WeakMap<EC2Client, Image>();
 
 async function imageOf(ec2: EC2Client, imageId: string, signal: AbortSignal): Promise<Image> {
@@ -70,7 +74,7 @@ async function imageOf(ec2: EC2Client, imageId: string, signal: AbortSignal): Pr
   if (last?.ImageId === imageId) return last;
   const command = new DescribeImagesCommand({ ImageIds: [imageId] });
   const image = given((await ec2.send(command, { abortSignal: signal })).Images?.[0], 'Images');
-  // One that is still being made does not say all of them.
+  // A pending image does not list all of its volumes yet.
   if (image.State === 'available') lastImage.set(ec2, image);
   return image;
 }
@@ -80,7 +84,7 @@ const ebs = (encrypted: boolean, volume: Volume) => ({
   VolumeSize: volume.sizeGib,
 });
 
-/** What launches and single volumes are asked for in the same words. */
+/** The EBS settings that RunInstances and CreateVolume have in common. */
 export const qualitiesOf = (encrypted: boolean, { type, iops, throughput, kmsKey }: Volume) => ({
   Encrypted: encrypted,
   VolumeType: type,

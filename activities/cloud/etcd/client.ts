@@ -7,16 +7,16 @@ import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import type { EtcdCluster } from '../../../domain/etcd/clusters.ts';
 import { mayChange } from '../mutation-guard.ts';
 
-/** How the zone worker reaches an etcd of the zone: with its machine's own certificate. */
+/** Connection settings for one of a zone's etcd clusters. The Temporal worker uses its machine's certificate. */
 export interface EtcdAccess {
-  /** `https://<address>:2379`: where members may live; those that do not answer are passed over. */
+  /** `https://<address>:2379` for every possible member. Endpoints that do not respond are skipped. */
   readonly endpoints: readonly string[];
   readonly caFile: string;
   readonly certFile: string;
   readonly keyFile: string;
 }
 
-/** How a cluster of the zone is reached. @throws {ZonewrightError} `InvalidInput` when the zone has none of that name */
+/** Returns a cluster's connection settings. @throws {ZonewrightError} `InvalidInput` if the zone has no such cluster */
 export type EtcdOf = (cluster: EtcdCluster) => EtcdAccess;
 
 export const etcdOf =
@@ -27,24 +27,24 @@ export const etcdOf =
     throw new ZonewrightError('InvalidInput', `Cannot reach etcd "${cluster}": this zone has none`);
   };
 
-/** What a member says of itself. */
+/** The status that an etcd member reports. */
 export interface MemberStatus {
   readonly endpoint: string;
   readonly id: string;
   readonly isLearner: boolean;
-  /** The leader that it knows; absent when it knows none. */
+  /** Id of the leader; undefined if the member knows no leader. */
   readonly leader: string | undefined;
   readonly errors: readonly string[];
 }
 
 const DEADLINE_MS = 10_000;
-/** For what may be dead: machines of one VPC answer in milliseconds. */
+/** Connect timeout for members that may be down. Machines in the same VPC respond within milliseconds. */
 const DIAL_MS = 1_000;
 const STATUS_MS = 3_000;
-/** Members of one cluster answer within milliseconds of one another. */
+/** How long to wait for other members after the first responds. Healthy members respond within milliseconds. */
 const GRACE_MS = 100;
 
-/** A client of exactly these endpoints; the caller closes it. Reads the certificate files anew, so renewal needs no restart. */
+/** Creates a client, which the caller closes. Rereads the certificate files, so renewal needs no restart. */
 export function connectEtcd(
   { caFile, certFile, keyFile }: EtcdAccess,
   endpoints: readonly string[],
@@ -59,29 +59,29 @@ export function connectEtcd(
     },
     grpcOptions: {
       'grpc.enable_http_proxy': 0,
-      // Members' certificates bear this name beside their addresses; the client cannot check addresses.
+      // Member certificates include this name as well as their IP addresses, which the client cannot verify.
       'grpc.ssl_target_name_override': 'localhost',
-      // What services keep there is measured, many keys at once; a client takes 4 MiB without it.
+      // Measuring the services' etcd usage reads many keys at once. The default limit is 4 MiB.
       'grpc.max_receive_message_length': 64 * 2 ** 20,
     },
     dialTimeout: Math.min(5_000, deadlineMs),
     defaultCallOptions: ({ service, method }) => ({
-      // What is watched may be silent for as long as it likes.
+      // Watches have no deadline: they can be idle indefinitely.
       ...(service === 'Watch' ? {} : { deadline: Date.now() + deadlineMs }),
-      ...askingFirst(service, method),
+      ...mutationCheckOptions(service, method),
     }),
   });
 }
 
-/** As a person reads them: `NOSPACE on member 123`. With any of them etcd is read, and takes no writes. */
+/** Lists active alarms, e.g. `NOSPACE on member 123`. While any alarm is active, etcd is read-only. */
 export async function alarmsOf(client: Etcd3): Promise<string[]> {
   const { alarms } = await client.maintenance.alarm({ action: 'Get' });
   return alarms.map(({ alarm, memberID }) => `${String(alarm).toUpperCase()} on member ${memberID}`);
 }
 
-/** Asks one member about itself; `undefined` when it does not answer in time. */
+/** Returns one member's status, or `undefined` if it does not respond in time. */
 export async function dialMember(access: EtcdAccess, endpoint: string): Promise<MemberStatus | undefined> {
-  if (!(await accepts(endpoint))) return undefined;
+  if (!(await acceptsConnections(endpoint))) return undefined;
   const client = connectEtcd(access, [endpoint], STATUS_MS);
   try {
     const { header, leader, isLearner, errors } = await client.maintenance.status();
@@ -94,44 +94,44 @@ export async function dialMember(access: EtcdAccess, endpoint: string): Promise<
   }
 }
 
-/** Statuses of those that answer, looked for at the same time. */
+/** Queries the endpoints in parallel and returns the statuses of the members that respond. */
 export async function dialMembers(
   access: EtcdAccess,
   endpoints = access.endpoints,
 ): Promise<readonly MemberStatus[]> {
-  const asked = await Promise.all(endpoints.map((endpoint) => dialMember(access, endpoint)));
-  return asked.filter((status) => status !== undefined);
+  const statuses = await Promise.all(endpoints.map((endpoint) => dialMember(access, endpoint)));
+  return statuses.filter((status) => status !== undefined);
 }
 
 /**
- * A client of the voters that answer and know a leader; the caller closes it. Who answers much later than the first is
- * left out: most zones have slots for directors that nobody has, and dialling those takes a second.
+ * Connects to the voting members that respond and know a leader; the caller closes the client. Does not wait for slow
+ * endpoints: most zones have unused director slots, and dialing those takes a second to time out.
  *
- * @param without id of a member that is on its way out: it may stop answering at any moment
- * @throws {NotYet} when there is none
+ * @param excludedId id of a member to exclude because it is being removed and may stop at any moment
+ * @throws {NotYet} if there is no such voting member
  */
-export async function openEtcd(access: EtcdAccess, without?: string): Promise<Etcd3> {
-  const voters = await votersThatAnswer(access, without);
+export async function openEtcd(access: EtcdAccess, excludedId?: string): Promise<Etcd3> {
+  const voters = await respondingVoters(access, excludedId);
   if (voters.length > 0)
     return connectEtcd(
       access,
       voters.map(({ endpoint }) => endpoint),
     );
   throw new NotYet(
-    `waiting for etcd at ${access.endpoints.join(', ')}: no member answers with a leader`,
+    `waiting for etcd at ${access.endpoints.join(', ')}: no member is reachable and has a leader`,
     1_000,
   );
 }
 
-async function votersThatAnswer(
+async function respondingVoters(
   access: EtcdAccess,
-  without: string | undefined,
+  excludedId: string | undefined,
 ): Promise<readonly MemberStatus[]> {
   const voters: MemberStatus[] = [];
   const first = Promise.withResolvers<void>();
   const dials = access.endpoints.map(async (endpoint) => {
     const status = await dialMember(access, endpoint);
-    if (!status || status.isLearner || !status.leader || status.id === without) return;
+    if (!status || status.isLearner || !status.leader || status.id === excludedId) return;
     voters.push(status);
     first.resolve();
   });
@@ -141,22 +141,22 @@ async function votersThatAnswer(
 }
 
 /**
- * Runs `body` with a client of the voters that answer.
+ * Runs `body` with a client of the responding voting members, then closes the client.
  *
- * @param failure what becomes of an error that is none of ours; by default what is waited for
- * @throws {NotYet} when no voter answers
+ * @param convertError converts errors other than `ZonewrightError` (default: to `NotYet`)
+ * @throws {NotYet} if no voting member responds
  */
 export async function lendEtcd<T>(
   access: EtcdAccess,
   body: (client: Etcd3) => Promise<T>,
-  failure: (error: Error) => unknown = waitingFor('etcd', access),
-  without?: string,
+  convertError: (error: Error) => unknown = waitingFor('etcd', access),
+  excludedId?: string,
 ): Promise<T> {
-  const client = await openEtcd(access, without);
+  const client = await openEtcd(access, excludedId);
   try {
     return await body(client);
   } catch (error) {
-    throw error instanceof ZonewrightError || !(error instanceof Error) ? error : failure(error);
+    throw error instanceof ZonewrightError || !(error instanceof Error) ? error : convertError(error);
   } finally {
     client.close();
   }
@@ -167,35 +167,34 @@ export const waitingFor =
   ({ message }: Error): NotYet =>
     new NotYet(`waiting for ${what} at ${endpoints.join(', ')}: ${message}`, delayMs);
 
-/** grpc would go on dialling what is dead in silence; a plain connection is given up in time. */
-function accepts(endpoint: string): Promise<boolean> {
+/** Probes with a plain TCP connection, which times out. gRPC would silently keep redialing a dead endpoint. */
+function acceptsConnections(endpoint: string): Promise<boolean> {
   const { hostname, port } = new URL(endpoint);
   return new Promise((resolve) => {
     const socket = connect({ host: hostname, port: Number(port), timeout: DIAL_MS });
-    const answer = (is: boolean) => () => {
+    const finish = (isAccepted: boolean) => () => {
       socket.destroy();
-      resolve(is);
+      resolve(isAccepted);
     };
-    socket.once('connect', answer(true));
-    socket.once('timeout', answer(false));
-    socket.once('error', answer(false));
+    socket.once('connect', finish(true));
+    socket.once('timeout', finish(false));
+    socket.once('error', finish(false));
   });
 }
 
-/** Calls that change nothing. */
-const LOOKS = new Set([
+const READ_ONLY_METHODS = new Set([
   'KV.range',
   'Cluster.memberList',
   'Watch.watch',
   ...['status', 'hash', 'hashKV', 'snapshot'].map((method) => `Maintenance.${method}`),
 ]);
 
-/** A transaction is how several keys are read at one revision. */
+/** Transactions are also used to read several keys at one revision. */
 const onlyReads = ({ success = [], failure = [] }: ITxnRequest): boolean =>
   [...success, ...failure].every((operation) => Object.keys(operation).join() === 'request_range');
 
-/** Lets a call ask before it says what it wants. */
-const askFirst =
+/** An interceptor that checks the mutation guard before it sends the request message. */
+const mutationInterceptor =
   (method: string): Interceptor =>
   (options, nextCall) => {
     const call = nextCall(options);
@@ -210,6 +209,6 @@ const askFirst =
     });
   };
 
-/** Options of a call of etcd's client: one that changes something asks right before it is sent. */
-const askingFirst = (service: string, method: string) =>
-  LOOKS.has(`${service}.${method}`) ? {} : { interceptors: [askFirst(method)] };
+/** Call options that add the mutation check to every method that is not read-only. */
+const mutationCheckOptions = (service: string, method: string) =>
+  READ_ONLY_METHODS.has(`${service}.${method}`) ? {} : { interceptors: [mutationInterceptor(method)] };

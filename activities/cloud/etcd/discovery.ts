@@ -11,51 +11,51 @@ import type { Entry } from '../../../domain/discovery/values.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { openEtcd, waitingFor, type EtcdAccess } from './client.ts';
 
-/** To find members that answer takes longer than most questions to them: who asks again soon asks the same. */
-const KEPT_MS = 3_000;
+/** How long an idle client stays open for reuse. Finding responsive members takes longer than most requests. */
+const IDLE_MS = 3_000;
 
-interface Kept {
+interface SharedClient {
   readonly client: Promise<Etcd3>;
   users: number;
   end?: NodeJS.Timeout;
 }
-const kept = new Map<string, Kept>();
+const sharedClients = new Map<string, SharedClient>();
 
 /**
- * Does something with the discovery etcd, as its root.
+ * Runs `run` with a shared client of the discovery etcd, as its root user.
  *
- * @throws {NotYet} when no member answers
+ * @throws {NotYet} if no member responds
  */
 export async function withDiscovery<T>(access: EtcdAccess, run: (client: Etcd3) => Promise<T>): Promise<T> {
   const name = JSON.stringify(access);
-  const lent: Kept = kept.get(name) ?? { client: openEtcd(access), users: 0 };
-  kept.set(name, lent);
-  lent.users += 1;
-  clearTimeout(lent.end);
+  const shared: SharedClient = sharedClients.get(name) ?? { client: openEtcd(access), users: 0 };
+  sharedClients.set(name, shared);
+  shared.users += 1;
+  clearTimeout(shared.end);
   try {
-    return await run(await lent.client);
+    return await run(await shared.client);
   } catch (error) {
-    // The next one looks anew who answers.
-    if (kept.get(name) === lent) kept.delete(name);
+    // Drop the client, so that the next caller probes the members again.
+    if (sharedClients.get(name) === shared) sharedClients.delete(name);
     throw error instanceof ZonewrightError || !(error instanceof Error)
       ? error
       : waitingFor('discovery', access)(error);
   } finally {
-    lent.users -= 1;
-    if (lent.users === 0)
-      lent.end = setTimeout(() => close(name, lent), kept.get(name) === lent ? KEPT_MS : 0);
+    shared.users -= 1;
+    if (shared.users === 0)
+      shared.end = setTimeout(() => close(name, shared), sharedClients.get(name) === shared ? IDLE_MS : 0);
   }
 }
 
-function close(name: string, lent: Kept): void {
-  if (kept.get(name) === lent) kept.delete(name);
-  lent.client.then(
+function close(name: string, shared: SharedClient): void {
+  if (sharedClients.get(name) === shared) sharedClients.delete(name);
+  shared.client.then(
     (client) => client.close(),
     () => {},
   );
 }
 
-/** Everything below a prefix, and the revision at which it was read. */
+/** Reads all keys with a prefix, and returns them with the revision of the read. */
 export async function readPrefix(
   client: Etcd3,
   prefix: string,
@@ -73,38 +73,40 @@ export async function readPrefix(
   return { revision: Number(header.revision), entries };
 }
 
-/** Makes a user and its role of the same name; does nothing where they are there. It has no password, only certificates. */
+/** Creates a user and a role of the same name unless they exist. The user authenticates by certificate only. */
 export async function ensureUser({ auth }: Etcd3, { name, grants }: DiscoveryUser): Promise<void> {
-  await auth.roleAdd({ name }).catch(unless(EtcdRoleExistsError));
+  await auth.roleAdd({ name }).catch(ignoring(EtcdRoleExistsError));
   for (const grant of grants) await auth.roleGrantPermission({ name, perm: permission(grant) });
-  await auth.userAdd({ name, options: { no_password: true } }).catch(unless(EtcdUserExistsError));
+  await auth.userAdd({ name, options: { no_password: true } }).catch(ignoring(EtcdUserExistsError));
   await auth.userGrantRole({ user: name, role: name });
 }
 
-/** Changes what a user may do with keys that it has a grant for; asks for nothing where that is so already, or nobody is there. */
+/** Updates the permissions of a user's role. Skips unchanged grants, and does nothing if the role does not exist. */
 export async function permit({ auth }: Etcd3, { name, grants }: DiscoveryUser): Promise<void> {
-  const role = await auth.roleGet({ role: name }).catch(unless(EtcdRoleNotFoundError));
+  const role = await auth.roleGet({ role: name }).catch(ignoring(EtcdRoleNotFoundError));
   for (const grant of role === undefined ? [] : grants) {
     const perm = permission(grant);
-    const isSo = role?.perm.some(({ key, permType }) => key.equals(perm.key) && permType === perm.permType);
-    if (!isSo) await auth.roleGrantPermission({ name, perm });
+    const isGranted = role?.perm.some(
+      ({ key, permType }) => key.equals(perm.key) && permType === perm.permType,
+    );
+    if (!isGranted) await auth.roleGrantPermission({ name, perm });
   }
 }
 
-/** Succeeds on nothing. */
+/** Deletes a user and its role. Succeeds if they do not exist. */
 export async function removeUser({ auth }: Etcd3, { name }: DiscoveryUser): Promise<void> {
-  await auth.userDelete({ name }).catch(unless(EtcdUserNotFoundError));
-  await auth.roleDelete({ role: name }).catch(unless(EtcdRoleNotFoundError));
+  await auth.userDelete({ name }).catch(ignoring(EtcdUserNotFoundError));
+  await auth.roleDelete({ role: name }).catch(ignoring(EtcdRoleNotFoundError));
 }
 
-/** A key that ends with a slash means all that begins with it: up to the first key that does not. */
+/** A key that ends with a slash is a prefix: the permission covers every key that starts with it. */
 const permission = ({ key, permission: permType }: Grant) => ({
   permType,
   key: Buffer.from(key),
   range_end: Buffer.from(key.endsWith('/') ? endOf(key) : ''),
 });
 
-const unless =
+const ignoring =
   (expected: new (...args: never[]) => Error) =>
   (error: unknown): undefined => {
     if (!(error instanceof expected)) throw error;

@@ -11,7 +11,7 @@ import {
 import type { MemberOf } from '../../../domain/resources/etcd-member.ts';
 import { connectEtcd, dialMember, dialMembers, lendEtcd, type EtcdAccess } from './client.ts';
 
-/** Runs `body` with a client of the voters that answer. What etcd refuses for the moment is thrown as `NotYet`. */
+/** Runs `body` with a client of the responding voting members. Transient etcd errors are thrown as `NotYet`. */
 export const withEtcd = <T>(
   access: EtcdAccess,
   action: string,
@@ -19,10 +19,10 @@ export const withEtcd = <T>(
   without?: string,
 ): Promise<T> => lendEtcd(access, body, (error) => fromEtcdError(action, error), without);
 
-type Listed = Omit<EtcdMember, 'healthy'> & { readonly clientUrls: readonly string[] };
+type ListedMember = Omit<EtcdMember, 'healthy'> & { readonly clientUrls: readonly string[] };
 
-/** The member list as the majority agreed on it. */
-export const listMembers = (access: EtcdAccess): Promise<Listed[]> =>
+/** Lists the members with a linearizable read. */
+export const listMembers = (access: EtcdAccess): Promise<ListedMember[]> =>
   withEtcd(access, 'list etcd members', async (client) => {
     const { members } = await client.cluster.memberList({ linearizable: true });
     return members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => ({
@@ -35,7 +35,7 @@ export const listMembers = (access: EtcdAccess): Promise<Listed[]> =>
     }));
   });
 
-/** The member list, each member dialled: it is healthy when it answers itself, knows a leader and has no error. */
+/** Lists the members with their health. A member is healthy if it responds, knows a leader and reports no errors. */
 export async function examineMembers(access: EtcdAccess): Promise<EtcdMember[]> {
   const members = await listMembers(access);
   return Promise.all(
@@ -53,12 +53,12 @@ export const memberAt = <M extends Pick<EtcdMember, 'peerUrls'>>(
   { peerUrl }: Pick<MemberOf, 'peerUrl'>,
 ): M | undefined => members.find(({ peerUrls }) => peerUrls.includes(peerUrl));
 
-const LOOKS = 3;
-const BETWEEN_LOOKS_MS = 1_000;
+const MAX_CHECKS = 3;
+const CHECK_INTERVAL_MS = 1_000;
 
 /**
- * Projects a change onto the members as they are now. One that is only busy is not taken for dead: a refusal counts
- * when it is the same at three looks.
+ * Checks that a membership change keeps quorum, given the members' current health. Fails only after three checks in a
+ * row, so that a busy member is not mistaken for a dead one.
  *
  * @throws {ZonewrightError} `GateFailed` with the reasons
  */
@@ -68,38 +68,35 @@ export async function requireProjection(
   changeOf: (members: readonly EtcdMember[]) => MembershipChange | undefined,
   signal: AbortSignal,
 ): Promise<Projection | undefined> {
-  for (let look = 1; ; look++) {
+  for (let attempt = 1; ; attempt++) {
     const members = await examineMembers(access);
     const change = changeOf(members);
     if (change === undefined) return undefined;
     const projection = projectChange(members, change);
     if (projection.allowed) return projection;
-    if (look === LOOKS) throw refusal(action, members, projection);
-    await sleep(BETWEEN_LOOKS_MS, undefined, { signal });
+    if (attempt === MAX_CHECKS) throw unsafeChangeError(action, members, projection);
+    await sleep(CHECK_INTERVAL_MS, undefined, { signal });
   }
 }
 
-/** @throws {ZonewrightError} `GateFailed` when etcd takes no writes while the member is away */
+/** @throws {ZonewrightError} `GateFailed` if etcd could not accept writes while this member is down */
 export async function requireSpared(
   access: EtcdAccess,
   member: MemberOf,
   signal: AbortSignal,
 ): Promise<void> {
-  for (let look = 1; ; look++) {
+  for (let attempt = 1; ; attempt++) {
     const members = await examineMembers(access);
     const away = memberAt(members, member);
-    const missed = away && missedWhileAway(members, away.id);
-    if (missed === undefined) return;
-    if (look === LOOKS)
-      throw new ZonewrightError(
-        'GateFailed',
-        `Cannot do without etcd member "${member.name}" for a while: ${missed}`,
-      );
-    await sleep(BETWEEN_LOOKS_MS, undefined, { signal });
+    const reason = away && missedWhileAway(members, away.id);
+    if (reason === undefined) return;
+    if (attempt === MAX_CHECKS)
+      throw new ZonewrightError('GateFailed', `Cannot take etcd member "${member.name}" offline: ${reason}`);
+    await sleep(CHECK_INTERVAL_MS, undefined, { signal });
   }
 }
 
-function refusal(
+function unsafeChangeError(
   action: string,
   members: readonly EtcdMember[],
   { reasons, first }: Projection,
@@ -114,19 +111,19 @@ function refusal(
   });
 }
 
-/** Refusals that pass by themselves: a connection that is too young, a learner that is behind, an election. */
-const PASSING =
+/** Errors that resolve by themselves: a member that only just connected, a lagging learner, a leader election. */
+const TRANSIENT_ERRORS =
   /unhealthy cluster|not enough started members|in sync with leader|too many learner|already exist|leader changed|no leader|request timed out|not leader/;
 
 function fromEtcdError(action: string, error: Error): Error {
-  if (PASSING.test(error.message))
+  if (TRANSIENT_ERRORS.test(error.message))
     return new NotYet(`cannot ${action} yet: ${error.message}`, 1_000, { etcd: error.message });
   if (/UNAVAILABLE|DEADLINE_EXCEEDED|EtcdError|Grpc|GRPC/.test(`${error.name} ${error.message}`))
     return new ZonewrightError('CloudUnavailable', `Cannot ${action}: ${error.message}`, { cause: error });
   return error;
 }
 
-/** Projects the removal of a member; `undefined` when it is gone. @throws {ZonewrightError} `GateFailed` */
+/** Checks that a member can be removed; `undefined` if it is already gone. @throws {ZonewrightError} `GateFailed` */
 export const requireRemovable = (access: EtcdAccess, member: MemberOf, signal: AbortSignal) =>
   requireProjection(
     access,
@@ -139,11 +136,11 @@ export const requireRemovable = (access: EtcdAccess, member: MemberOf, signal: A
   );
 
 /**
- * Removes a member, voter or learner, if the others can go on without it: projected from the list as it is right
- * now. Succeeds when it is gone already. The others are asked, since the member itself stops in the middle of it.
+ * Removes a voter or learner if the remaining members keep quorum. Succeeds if the member is already gone. The request
+ * goes to the other members, because the removed one shuts down before it can respond.
  *
- * @param afterwards what to do once it is gone, with a client of the others
- * @throws {ZonewrightError} `GateFailed` when quorum would be lost
+ * @param afterwards runs after the removal, with a client of the remaining members
+ * @throws {ZonewrightError} `GateFailed` if quorum would be lost
  */
 export async function removeMember(
   access: EtcdAccess,
@@ -152,9 +149,9 @@ export async function removeMember(
   afterwards: (client: Etcd3) => Promise<void>,
 ): Promise<void> {
   const action = `remove etcd member "${member.name}"`;
-  const there = await requireRemovable(access, member, signal);
-  const id = there && memberAt(await listMembers(access), member)?.id;
-  if (id !== undefined) await passLeadership(access, action, id);
+  const projection = await requireRemovable(access, member, signal);
+  const id = projection && memberAt(await listMembers(access), member)?.id;
+  if (id !== undefined) await transferLeadership(access, action, id);
   const remove = async (client: Etcd3) => {
     try {
       if (id !== undefined) await client.cluster.memberRemove({ ID: id });
@@ -166,15 +163,15 @@ export async function removeMember(
   await withEtcd(access, action, remove, id);
 }
 
-/** A leader that is removed leaves the others without one for a second, and writes of that moment for seven. */
-async function passLeadership(access: EtcdAccess, action: string, id: string): Promise<void> {
+/** Removing the leader directly would leave etcd leaderless for a second and stall in-flight writes for seven. */
+async function transferLeadership(access: EtcdAccess, action: string, id: string): Promise<void> {
   const members = await dialMembers(access);
   const leader = members.find((member) => member.id === id && member.leader === id);
-  const heir = members.find((member) => member.id !== id && member.leader === id && !member.isLearner);
-  if (!leader || !heir) return;
+  const successor = members.find((member) => member.id !== id && member.leader === id && !member.isLearner);
+  if (!leader || !successor) return;
   const client = connectEtcd(access, [leader.endpoint]);
   try {
-    await client.maintenance.moveLeader({ targetID: heir.id });
+    await client.maintenance.moveLeader({ targetID: successor.id });
   } catch (error) {
     throw error instanceof Error ? fromEtcdError(action, error) : error;
   } finally {

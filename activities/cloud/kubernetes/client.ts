@@ -14,7 +14,7 @@ import {
 import { Agent, fetch } from 'undici';
 import { mayChange } from '../mutation-guard.ts';
 
-/** How the zone worker reaches the zone's API server: with its machine's own certificate. */
+/** Connection settings for a zone's API server. The Temporal worker uses its machine's certificate. */
 export interface KubernetesAccess {
   /** `https://<address>:6443` */
   readonly server: string;
@@ -23,7 +23,7 @@ export interface KubernetesAccess {
   readonly keyFile: string;
 }
 
-/** The parts of the API that activities use, tied to one call's signal. */
+/** Creates the API clients that activities use. `signal` aborts all their requests. */
 export function connectKubernetes(access: KubernetesAccess, signal: AbortSignal) {
   const configuration = createConfiguration({
     baseServer: new ServerConfiguration(access.server, {}),
@@ -50,10 +50,10 @@ export function connectKubernetes(access: KubernetesAccess, signal: AbortSignal)
   };
 }
 
-/** What changes is told without what it has become: whoever hears of it looks. */
-const NAMES_ONLY = 'application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1';
+/** Requests only metadata in watch events, because callers reread the objects after a change. */
+const METADATA_ONLY = 'application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1';
 
-/** Calls `onChange` whenever an object of a list changes, and once that is heard of; until the server ends it. */
+/** Calls `onChange` once the watch is established and after every change. Returns when the server ends the watch. */
 export async function watchList(
   access: KubernetesAccess,
   path: string,
@@ -62,14 +62,14 @@ export async function watchList(
 ): Promise<void> {
   const url = new URL(path, access.server);
   url.searchParams.set('watch', '1');
-  const answer = await fetch(url, {
+  const response = await fetch(url, {
     signal,
     dispatcher: connectionsTo(access),
-    headers: { accept: NAMES_ONLY },
+    headers: { accept: METADATA_ONLY },
   });
-  if (!answer.ok || answer.body === null) throw new Error(`Cannot watch ${path}: ${answer.status}`);
+  if (!response.ok || response.body === null) throw new Error(`Cannot watch ${path}: ${response.status}`);
   onChange();
-  for await (const _ of answer.body) onChange();
+  for await (const _ of response.body) onChange();
 }
 
 export interface PlainAnswer {
@@ -77,7 +77,7 @@ export interface PlainAnswer {
   readonly body: string;
 }
 
-/** A plain GET with the same certificate, for paths that are no objects: `/readyz?verbose`. */
+/** Sends an authenticated GET for a non-resource path such as `/readyz?verbose`. */
 export function getPath(access: KubernetesAccess, path: string, signal: AbortSignal): Promise<PlainAnswer> {
   const options = {
     ca: readFileSync(access.caFile),
@@ -88,44 +88,43 @@ export function getPath(access: KubernetesAccess, path: string, signal: AbortSig
     timeout: 10_000,
   };
   return new Promise((resolve, reject) => {
-    const call = request(new URL(path, access.server), options, (answer) => {
+    const call = request(new URL(path, access.server), options, (response) => {
       const parts: Buffer[] = [];
-      answer.on('data', (part: Buffer) => parts.push(part));
-      answer.on('end', () =>
-        resolve({ status: answer.statusCode ?? 0, body: Buffer.concat(parts).toString('utf8') }),
+      response.on('data', (part: Buffer) => parts.push(part));
+      response.on('end', () =>
+        resolve({ status: response.statusCode ?? 0, body: Buffer.concat(parts).toString('utf8') }),
       );
-      answer.on('error', reject);
+      response.on('error', reject);
     });
     call.on('timeout', () =>
-      call.destroy(Object.assign(new Error('no answer in 10 s'), { code: 'ETIMEDOUT' })),
+      call.destroy(Object.assign(new Error('no response within 10 s'), { code: 'ETIMEDOUT' })),
     );
     call.on('error', reject);
     call.end();
   });
 }
 
-// Connections to API servers, kept between questions: a handshake takes longer than most answers.
+/** Timeout for response headers. A streamed body may be idle for longer. */
+const HEADERS_TIMEOUT_MS = 15_000;
 
-/** A server that says nothing for so long is not there; what it streams may be silent for longer. */
-const ANSWER_MS = 15_000;
-
-type Access = Readonly<Record<'server' | 'caFile' | 'certFile' | 'keyFile', string>>;
-
-interface Kept {
+interface Pool {
   readonly agent: Agent;
-  /** Who asks. */
-  readonly as: string;
+  /** The client and CA certificates that the agent was created with. */
+  readonly certificates: string;
 }
-const kept = new Map<string, Kept>();
+const pools = new Map<string, Pool>();
 
-/** Files are read anew each time, so that a renewed certificate needs no restart: from then on it is who asks. */
-export function connectionsTo({ server, caFile, certFile, keyFile }: Access): Agent {
+/**
+ * Returns a shared connection pool for an API server, because a TLS handshake takes longer than most requests. Rereads
+ * the certificate files on each call, so a renewed certificate takes effect without a restart.
+ */
+export function connectionsTo({ server, caFile, certFile, keyFile }: KubernetesAccess): Agent {
   const [ca, cert, key] = [readFileSync(caFile), readFileSync(certFile), readFileSync(keyFile)];
-  const as = `${cert.toString()}${ca.toString()}`;
+  const certificates = `${cert.toString()}${ca.toString()}`;
   const name = `${server} ${certFile}`;
-  const known = kept.get(name);
-  if (known?.as === as) return known.agent;
-  const agent = new Agent({ connect: { ca, cert, key }, headersTimeout: ANSWER_MS });
-  kept.set(name, { agent, as });
+  const known = pools.get(name);
+  if (known?.certificates === certificates) return known.agent;
+  const agent = new Agent({ connect: { ca, cert, key }, headersTimeout: HEADERS_TIMEOUT_MS });
+  pools.set(name, { agent, certificates });
   return agent;
 }

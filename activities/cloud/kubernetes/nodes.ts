@@ -4,13 +4,13 @@ import { orNoObject } from './errors.ts';
 import { differences, given } from '../aws/tags.ts';
 import type { Found } from '../aws/found.ts';
 
-/** What names the node of one instance in a plan. */
+/** Identifies a node and its EC2 instance in a plan. */
 export interface NodePlan {
   readonly node: string;
   readonly instanceId: string;
 }
 
-/** `aws:///eu-west-1a/i-0abc` names the instance. */
+/** The instance id in a node's provider id, such as `aws:///eu-west-1a/i-0abc`. */
 export const instanceOf = (node: V1Node): string | undefined => node.spec?.providerID?.split('/').at(-1);
 
 export const readNode = (
@@ -19,7 +19,7 @@ export const readNode = (
   signal: AbortSignal,
 ): Promise<V1Node | undefined> => orNoObject(connectKubernetes(access, signal).core.readNode({ name }));
 
-/** The node of exactly this instance; another that bears its name is none. */
+/** Reads the node of an instance. Returns `undefined` if the node of that name belongs to another instance. */
 export async function readNodeOf(
   access: KubernetesAccess,
   { node: name, instanceId }: NodePlan,
@@ -31,21 +31,21 @@ export async function readNodeOf(
 
 export const uidOf = (node: V1Node): string => given(node.metadata?.uid, 'uid');
 
-/** Some labels of a node; `null` for those that it does not have. */
+/** The values of the given labels on a node; `null` for missing labels. */
 export const labelsOn = ({ metadata }: V1Node, keys: readonly string[]): Record<string, string | null> =>
   Object.fromEntries(keys.map((key) => [key, metadata?.labels?.[key] ?? null]));
 
-/** A node as `describe` answers it; one of another instance is foreign. */
+/** Builds a resource handler's `describe` result for a node. The node of another instance is not `owned`. */
 export function foundNode(node: V1Node, { instanceId }: NodePlan): Found<{ id: string }> {
   const mismatch = differences({ instance: [instanceOf(node), instanceId] });
   return { ref: { id: uidOf(node) }, owned: mismatch.length === 0, attempt: 0, mismatch };
 }
 
-/** Why a node is not ready, in the kubelet's words; `undefined` when it is. */
+/** The kubelet's reason why a node is not ready; `undefined` if it is ready. */
 export function unreadiness(node: V1Node): string | undefined {
   const ready = node.status?.conditions?.find(({ type }) => type === 'Ready');
   if (ready?.status === 'True') return undefined;
-  return ready ? `${ready.reason ?? 'Unknown'}: ${ready.message ?? ''}` : 'it has not reported yet';
+  return ready ? `${ready.reason ?? 'Unknown'}: ${ready.message ?? ''}` : 'the kubelet has not reported yet';
 }
 
 export interface NodeChange {
@@ -55,7 +55,7 @@ export interface NodeChange {
   readonly unschedulable?: boolean | null;
 }
 
-/** Refused when somebody wrote the node since it was read. */
+/** Fails with a conflict if the node has changed since it was read. */
 export async function patchNode(
   access: KubernetesAccess,
   node: V1Node,

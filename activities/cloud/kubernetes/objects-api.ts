@@ -1,4 +1,4 @@
-/** Objects of any kind, also of those that no client knows: as `kubectl apply --server-side` does it. */
+/** Reads, applies and deletes objects of any kind, including custom resources, like `kubectl apply --server-side`. */
 import { ApiException } from '@kubernetes/client-node';
 import { fetch } from 'undici';
 import { NotYet } from '../../../domain/errors.ts';
@@ -13,7 +13,7 @@ import { kubernetesStatus, orNoObject } from './errors.ts';
 import { connectionsTo, type KubernetesAccess } from './client.ts';
 import { mayChange } from '../mutation-guard.ts';
 
-/** Whose fields they are, as Kubernetes keeps account of it. */
+/** The field manager for server-side apply. */
 const MANAGER = 'zonewright';
 const DELAY_MS = 2_000;
 const STRICT = `fieldManager=${MANAGER}&fieldValidation=Strict`;
@@ -25,7 +25,7 @@ const isUntyped = (error: unknown): boolean =>
 
 class UnknownKind extends NotYet {}
 
-interface Discovered {
+interface ApiResourceList {
   readonly resources: readonly {
     readonly name: string;
     readonly kind: string;
@@ -34,15 +34,15 @@ interface Discovered {
 }
 
 export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
-  const groups = new Map<string, Promise<Discovered>>();
-  const ask = async (
+  const groups = new Map<string, Promise<ApiResourceList>>();
+  const send = async (
     method: 'GET' | 'PATCH' | 'POST' | 'DELETE',
     path: string,
     body?: object,
     contentType = 'application/json',
   ): Promise<unknown> => {
     if (method !== 'GET') await mayChange(`${method} ${path.split('?')[0]}`);
-    const answer = await fetch(new URL(path, access.server), {
+    const response = await fetch(new URL(path, access.server), {
       method,
       signal,
       dispatcher: connectionsTo(access),
@@ -51,17 +51,17 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
         headers: { 'content-type': contentType },
       }),
     });
-    const text = await answer.text();
-    if (answer.ok) return JSON.parse(text);
-    throw new ApiException(answer.status, text, text, Object.fromEntries(answer.headers));
+    const text = await response.text();
+    if (response.ok) return JSON.parse(text);
+    throw new ApiException(response.status, text, text, Object.fromEntries(response.headers));
   };
-  const groupOf = (apiVersion: string): Promise<Discovered> => {
+  const groupOf = (apiVersion: string): Promise<ApiResourceList> => {
     const path = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
-    const known = groups.get(apiVersion) ?? (ask('GET', path) as Promise<Discovered>);
+    const known = groups.get(apiVersion) ?? (send('GET', path) as Promise<ApiResourceList>);
     groups.set(apiVersion, known);
     return known;
   };
-  /** @throws {NotYet} while the API server does not know the kind, whose definition may have come a moment ago */
+  /** @throws {NotYet} while the API server does not know the kind; its CRD may have just been created */
   const pathOf = async ({ apiVersion, kind, name, namespace = 'default' }: ObjectRef): Promise<string> => {
     const group = await groupOf(apiVersion).catch((error: unknown) => {
       if (error instanceof ApiException && error.code === 404) return { resources: [] };
@@ -77,7 +77,7 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
   /** @returns false if the object exists already */
   const create = async (path: string, object: KubernetesObject): Promise<boolean> => {
     try {
-      await ask('POST', `${path.slice(0, path.lastIndexOf('/'))}?${STRICT}`, object);
+      await send('POST', `${path.slice(0, path.lastIndexOf('/'))}?${STRICT}`, object);
       return true;
     } catch (error) {
       if (kubernetesStatus(error) === 409 && (error as Error).message.includes('AlreadyExists')) return false;
@@ -86,12 +86,12 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
   };
   const apply = async (path: string, object: KubernetesObject): Promise<void> => {
     try {
-      await ask('PATCH', `${path}?fieldManager=${MANAGER}&force=true`, object, APPLY_PATCH);
+      await send('PATCH', `${path}?fieldManager=${MANAGER}&force=true`, object, APPLY_PATCH);
     } catch (error) {
       if (!isUntyped(error)) throw error;
       // Plain `kubectl apply` accepts some of these, such as a variable that is set twice, and gets a final answer for the others.
       if (!(await create(path, object)))
-        await ask('PATCH', `${path}?${STRICT}`, object, 'application/merge-patch+json');
+        await send('PATCH', `${path}?${STRICT}`, object, 'application/merge-patch+json');
     }
   };
   const writing =
@@ -102,27 +102,30 @@ export function objectsApi(access: KubernetesAccess, signal: AbortSignal) {
       try {
         await write(path, object);
       } catch (error) {
-        // Its namespace, or what it refers to, comes with another object.
+        // The object's namespace, or something it refers to, has yet to be created.
         if (!(error instanceof ApiException) || error.code !== 404) throw error;
-        throw new NotYet(`waiting until ${ref.kind} "${ref.name}" can be made: ${reasonOf(error)}`, DELAY_MS);
+        throw new NotYet(
+          `waiting until ${ref.kind} "${ref.name}" can be created: ${reasonOf(error)}`,
+          DELAY_MS,
+        );
       }
       return ref;
     };
   return {
-    read: async (ref: ObjectRef): Promise<unknown> => ask('GET', await pathOf(ref)),
+    read: async (ref: ObjectRef): Promise<unknown> => send('GET', await pathOf(ref)),
 
-    /** Makes an object, or what it says of one that is there. @returns what identifies it */
+    /** Creates an object or updates the fields that it specifies. @returns a reference to the object */
     apply: writing(apply),
 
-    /** Leaves an object that exists as it is. */
+    /** Creates an object. An existing one is left unchanged. */
     create: writing(create),
 
-    /** Deletes an object and what it owns. @returns whether it is gone yet */
+    /** Deletes an object and its dependents. @returns whether the object is gone yet */
     remove: async (ref: ObjectRef): Promise<boolean> => {
       try {
         const path = await pathOf(ref);
-        await orNoObject(ask('DELETE', `${path}?propagationPolicy=Background`));
-        return (await orNoObject(ask('GET', path))) === undefined;
+        await orNoObject(send('DELETE', `${path}?propagationPolicy=Background`));
+        return (await orNoObject(send('GET', path))) === undefined;
       } catch (error) {
         if (error instanceof UnknownKind) return true;
         throw error;

@@ -8,7 +8,7 @@ const isDeclared = (metadata?: V1ObjectMeta): boolean =>
 export const claimOf = ({ spec }: V1PersistentVolume): string | undefined =>
   spec?.claimRef && `${spec.claimRef.namespace}/${spec.claimRef.name}`;
 
-/** Volumes of which somebody has declared, there or at their claims, that what is on them can be made anew. */
+/** Lists the volumes whose data is annotated as recreatable, on the volume itself or on its claim. */
 export async function recreatableVolumes(core: CoreV1Api): Promise<V1PersistentVolume[]> {
   const [volumes, claims] = await Promise.all([
     core.listPersistentVolume(),

@@ -1,4 +1,4 @@
-/** On which nodes services may run: labels that the affinity of their pods asks for. */
+/** Manages the node labels that decide where services may run. The pods' node affinity selects on them. */
 import type { V1Node } from '@kubernetes/client-node';
 import { nodeName } from '../../../domain/pki/facts.ts';
 import { groupsIn, NO_PODS, placedLabel, servicesIn } from '../../../domain/zone/spec/node-labels.ts';
@@ -12,11 +12,11 @@ type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core'>;
 type Labels = Readonly<Record<string, string>>;
 
 const labelsOf = ({ metadata }: V1Node): Labels => metadata?.labels ?? {};
-/** Its certificate holds a kubelet to its name, and to nothing else that it says. */
+/** Matches by node name, the only property of a node that the kubelet's certificate authenticates. */
 const isNodeOf = ({ metadata }: V1Node, instanceId: string): boolean =>
   metadata?.name === nodeName({ instanceId, role: 'worker' });
 
-/** Changes labels of a node, whatever else is written there meanwhile. */
+/** Patches a node's labels without a resource version, so concurrent writes cause no conflict. */
 const label = ({ core }: Cluster, { metadata }: V1Node, labels: Readonly<Record<string, string | null>>) =>
   core.patchNode({
     name: metadata?.name ?? '',
@@ -24,7 +24,7 @@ const label = ({ core }: Cluster, { metadata }: V1Node, labels: Readonly<Record<
     body: { metadata: { labels } },
   });
 
-/** Nodes on which a service is not placed as it should be, each with the value that its label should have. */
+/** Lists the nodes whose placement label for a service is wrong, each with the correct value. */
 async function misplaced({ core }: Cluster, service: string, placement: Placement | undefined) {
   const { items } = await core.listNode();
   const instances = Object.values(placement?.nodes ?? {});
@@ -36,14 +36,14 @@ async function misplaced({ core }: Cluster, service: string, placement: Placemen
     .filter(({ node, group }) => labelsOf(node)[placedLabel(service)] !== group);
 }
 
-/** True when a service may run on exactly those of its nodes that are there; without a placement, on none. */
+/** True if exactly the existing nodes of `placement` are labeled for the service (none if there is no placement). */
 export const isPlaced = async (
   cluster: Cluster,
   service: string,
   placement: Placement | undefined,
 ): Promise<boolean> => (await misplaced(cluster, service, placement)).length === 0;
 
-/** Lets a service run on these nodes and on no others. What runs already is not touched. */
+/** Labels the nodes of `placement` for a service and unlabels all others. Running pods are not affected. */
 export async function place(
   cluster: Cluster,
   service: string,
@@ -60,7 +60,7 @@ const workerOf = (node: V1Node): WorkerNode => ({
   groups: groupsIn(labelsOf(node)),
 });
 
-/** Host groups: for each service the machines that it is placed on, as they are called in the zone. */
+/** For each service, the zone-internal host names of the machines that it is placed on. */
 export async function hostGroups({ core }: Cluster): Promise<ReadonlyMap<string, readonly string[]>> {
   const groups = new Map<string, string[]>();
   for (const node of (await core.listNode()).items) {
@@ -71,12 +71,12 @@ export async function hostGroups({ core }: Cluster): Promise<ReadonlyMap<string,
   return groups;
 }
 
-/** Services, each with the name of the node that steps in for another. */
+/** For each service, the name of the node that replaces a departing node. */
 export type Successors = Readonly<Record<string, string>>;
 
 /**
- * Who steps in for a node that takes no more pods, for each service that is placed on it. A service that has all its
- * nodes in use has nobody: the others take its instances.
+ * Chooses a replacement node for each service that is placed on a cordoned node. A service that already uses all of
+ * its eligible nodes gets none, and its instances move to its remaining nodes.
  */
 export async function successorsOf({ core }: Cluster, leaving: V1Node): Promise<Successors> {
   const others = (await core.listNode()).items.filter((node) => node.metadata?.uid !== leaving.metadata?.uid);
@@ -86,19 +86,19 @@ export async function successorsOf({ core }: Cluster, leaving: V1Node): Promise<
     const nodes = Object.fromEntries(
       placed.map(workerOf).map(({ machine, instanceId }) => [machine, instanceId]),
     );
-    const open = others.filter((node) => placed.includes(node) || takesWork(node)).map(workerOf);
-    const next = placeWithout(service, { group: labelsOf(leaving)[key] ?? '', nodes }, open).nodes;
+    const candidates = others.filter((node) => placed.includes(node) || isSchedulable(node)).map(workerOf);
+    const next = placeWithout(service, { group: labelsOf(leaving)[key] ?? '', nodes }, candidates).nodes;
     const [successor] = Object.entries(next).filter(([machine, id]) => nodes[machine] !== id);
     return successor ? [[service, nodeName({ instanceId: successor[1], role: 'worker' })]] : [];
   });
   return Object.fromEntries(chosen) as Successors;
 }
 
-const takesWork = ({ spec }: V1Node): boolean =>
+const isSchedulable = ({ spec }: V1Node): boolean =>
   spec?.unschedulable !== true &&
   spec?.taints?.some(({ key }) => key === JOINING_TAINT || key === NO_PODS) !== true;
 
-/** Lets services run on the nodes that step in, or lets them no longer. */
+/** Adds or removes the placement labels on the replacement nodes. */
 export async function labelSuccessors(
   cluster: Cluster,
   leaving: V1Node,

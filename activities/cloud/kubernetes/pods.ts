@@ -13,22 +13,22 @@ export type Cluster = ReturnType<typeof connectKubernetes>;
 export const podsOn = async ({ core }: Cluster, node: string): Promise<readonly V1Pod[]> =>
   (await core.listPodForAllNamespaces({ fieldSelector: `spec.nodeName=${node}` })).items;
 
-/** Pods in a page of a list: what all pods of a zone are is more than its worker has memory for. */
-const PAGE = 250;
+/** Page size for listing pods. The zone's Temporal worker has too little memory for all full pod objects at once. */
+const PAGE_SIZE = 250;
 
-/** All pods of the zone by the names of their nodes. */
-export async function podsByNode({ core }: Cluster, limit = PAGE): Promise<Map<string, PodView[]>> {
+/** Lists all pods of the zone, grouped by node name. */
+export async function podsByNode({ core }: Cluster, limit = PAGE_SIZE): Promise<Map<string, PodView[]>> {
   const pods = await allPages(async (marker) => {
     const page = marker === undefined ? {} : { _continue: marker };
     const { items, metadata } = await core.listPodForAllNamespaces({ limit, ...page });
-    const seen = items.map((pod) => ({ node: pod.spec?.nodeName ?? '', view: podView(pod) }));
-    return { items: seen, next: metadata?._continue || undefined };
+    const views = items.map((pod) => ({ node: pod.spec?.nodeName ?? '', view: podView(pod) }));
+    return { items: views, next: metadata?._continue || undefined };
   });
   const byNode = Map.groupBy(pods, ({ node }) => node);
-  return new Map([...byNode].map(([node, there]) => [node, there.map(({ view }) => view)]));
+  return new Map([...byNode].map(([node, nodePods]) => [node, nodePods.map(({ view }) => view)]));
 }
 
-/** Instances of all services. */
+/** Lists the pods of all services. */
 export const instancesOfZone = async ({ core }: Cluster): Promise<readonly V1Pod[]> =>
   (await core.listPodForAllNamespaces({ labelSelector: SERVICE_LABEL })).items;
 
@@ -71,7 +71,7 @@ export function podView({ metadata, spec, status }: V1Pod): PodView {
   };
 }
 
-/** Noted on what is announced no more, for the next look: since when routers know that, and until when it may serve. */
+/** Annotation on a deregistered pod, for later polls: when the routers dropped it, and until when it may still serve. */
 export const UNROUTED = 'zonewright.dev/unrouted';
 
 export interface PodName {
@@ -86,7 +86,7 @@ export const nameOf = ({ metadata }: V1Pod): PodName => ({
   uid: metadata?.uid ?? '',
 });
 
-/** Changes annotations of this very pod. One that is gone is nobody's concern any more. */
+/** Patches the annotations of the pod with this UID. Does nothing if the pod is gone. */
 export const annotatePod = async (
   { core }: Cluster,
   { namespace, name, uid }: PodName,
@@ -96,11 +96,11 @@ export const annotatePod = async (
   await orNoObject(core.patchNamespacedPod({ name, namespace, body, fieldManager: 'zonewright' }));
 };
 
-/** Announces an instance no more, on behalf of an operation; or again. */
+/** Deregisters a service instance on behalf of an operation, or registers it again if `operation` is null. */
 export const withdrawPod = (cluster: Cluster, pod: PodName, operation: string | null): Promise<void> =>
   annotatePod(cluster, pod, { [WITHDRAWN_ANNOTATION]: operation, [UNROUTED]: null });
 
-/** Why a pod does not run, with what the cluster noted about it: only there is what a registry answered. */
+/** Explains why a pod is not running. Includes its events, the only place that has an image registry's error. */
 export async function whyPodIsDown(
   core: CoreV1Api,
   { namespace, uid, status }: { readonly namespace: string; readonly uid: string; readonly status: PodSeen },
@@ -115,6 +115,6 @@ export async function whyPodIsDown(
   );
 }
 
-/** When it was seen last: what repeats itself is one event. */
+/** When an event last occurred. Kubernetes merges repeats into one event. */
 const timeOf = ({ series, lastTimestamp, eventTime, metadata }: CoreV1Event): number =>
   Number(series?.lastObservedTime ?? lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? 0);

@@ -1,6 +1,7 @@
 /**
- * Ports of workers that lead to services: each is a Service of type LoadBalancer whose addresses are those of all workers,
- * which kube-proxy on each of them answers at. So instances share no port of a node, and two versions run side by side.
+ * Exposes services on a port of every worker node. Each port is a Service of type LoadBalancer whose ingress addresses
+ * are those of all worker nodes, where kube-proxy serves it. Unlike with a `hostPort`, pods do not compete for the
+ * node's port, so two versions can run side by side.
  */
 import { SERVE_PORT, SERVICE_LABEL } from '../../../domain/discovery/values.ts';
 import { MANAGED, NAMESPACE } from '../../../domain/services/kubernetes/objects.ts';
@@ -9,12 +10,12 @@ import { orNoObject } from './errors.ts';
 
 type Cluster = Pick<ReturnType<typeof connectKubernetes>, 'core'>;
 
-/** Says that nobody else provides the load balancer. */
+/** A custom class, so that no load balancer controller handles these Services. */
 const CLASS = 'zonewright.dev/host-port';
 
 const named = (service: string) => ({ name: `${service}-host`, namespace: NAMESPACE });
 
-/** Opens the port of a service on all workers in place of the one that it had; or none. */
+/** Opens a service's port on all worker nodes, replacing its previous port. `undefined` closes the port. */
 export async function openWorkerPort(
   cluster: Cluster,
   service: string,
@@ -41,7 +42,7 @@ export async function openWorkerPort(
   if (port !== undefined) await tellWorkers(cluster);
 }
 
-/** Has all ports open on the workers that there are now. */
+/** Sets the ingress addresses of all these Services to the current worker nodes. */
 export async function tellWorkers({ core }: Cluster): Promise<void> {
   const all = await core.listNamespacedService({ namespace: NAMESPACE, labelSelector: SERVICE_LABEL });
   const ours = all.items.filter(({ spec }) => spec?.loadBalancerClass === CLASS);
@@ -49,7 +50,7 @@ export async function tellWorkers({ core }: Cluster): Promise<void> {
   const nodes = (await core.listNode()).items.flatMap(({ status }) => status?.addresses ?? []);
   const ingress = nodes.filter(({ type }) => type === 'InternalIP').map(({ address: ip }) => ({ ip }));
   for (const { metadata } of ours)
-    // That of another service may have gone meanwhile.
+    // Another service's port may have been closed since the list was read.
     await orNoObject(
       core.patchNamespacedServiceStatus({
         name: metadata?.name ?? '',

@@ -5,7 +5,7 @@ import { isAlreadyThere } from '../aws/errors.ts';
 import { overSeen, putObject, readObject } from './objects.ts';
 import { allPages } from '../../../domain/pages.ts';
 
-/** The part of a bucket that backups are listed from. */
+/** Implements `BackupStore` on an S3 bucket. */
 export const storeOf = (s3: S3Client, bucket: string, signal: AbortSignal): BackupStore => {
   return {
     list: (Prefix) =>
@@ -40,7 +40,7 @@ export interface BackupName extends BackupsOf {
   readonly backup: string;
 }
 
-/** What is known of one backup of a zone, and the highest revision that the zone's etcd is known to have had. */
+/** Describes one backup. `seen` holds the highest etcd revision in any backup of the zone, if there is one. */
 export async function describeBackup(
   s3: S3Client,
   { bucket, zone, backup }: BackupName,

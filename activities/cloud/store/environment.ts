@@ -7,7 +7,7 @@ import {
 import { readStored } from '../../../domain/store/formats.ts';
 import { readObject } from './objects.ts';
 
-/** Where the names of the environment lead; `undefined` where nothing was ever promoted. */
+/** Reads the record of which zones the environment's DNS records point at; `undefined` before the first promotion. */
 export async function readEnvironment(
   s3: S3Client,
   bucket: string,

@@ -6,12 +6,12 @@ import { readStored } from '../../../domain/store/formats.ts';
 import { isAlreadyThere, isNotFound } from '../aws/errors.ts';
 import { deleteVersion, overSeen, putObject, readObject } from './objects.ts';
 
-/** Who holds a zone as the store says it now, and by what that text is known. */
+/** A zone's lock record as read from the zone store, with the ETag for a conditional write. */
 export interface Seen {
   readonly holding: Holding;
-  /** Absent where nothing is written yet. */
+  /** Undefined if the record has never been written. */
   readonly etag: string | undefined;
-  /** Absent where there is none, or the bucket keeps none. */
+  /** Absent if there is no record or the bucket is not versioned. */
   readonly versionId?: string;
 }
 
@@ -32,24 +32,26 @@ const versionOf = ({ versionId }: { readonly versionId: string }) =>
   versionId === 'null' ? {} : { versionId };
 
 /**
- * Writes who holds a zone, and removes what it takes the place of: a zone has a lease for each of its operations, and
- * nobody reads those that ended.
+ * Writes a zone's lock record and deletes the previous version. Every operation writes new versions, and nothing reads
+ * the old ones.
  *
- * @throws {NotYet} when somebody else wrote in between: whoever writes must look again
+ * @throws {NotYet} after a concurrent write; the caller must read the record again
  */
 export async function writeHolding(
   s3: S3Client,
   bucket: string,
   holding: Holding,
-  seen: Seen,
+  previous: Seen,
   signal: AbortSignal,
 ): Promise<Seen> {
   const name = { bucket, key: fenceKey(holding.zone) };
-  const put = putObject(s3, name, JSON.stringify({ format: 1, ...holding }), overSeen(seen.etag), { signal });
+  const put = putObject(s3, name, JSON.stringify({ format: 1, ...holding }), overSeen(previous.etag), {
+    signal,
+  });
   const written = await put.catch((error: unknown) => {
     if (!isAlreadyThere(error) && !isNotFound(error)) throw error;
-    throw new NotYet(`"${name.key}" was written by somebody else in between`, 100, {});
+    throw new NotYet(`"${name.key}" was modified concurrently`, 100, {});
   });
-  if (seen.versionId !== undefined) await deleteVersion(s3, name, seen.versionId, signal);
+  if (previous.versionId !== undefined) await deleteVersion(s3, name, previous.versionId, signal);
   return { holding, etag: written.etag, ...versionOf(written) };
 }

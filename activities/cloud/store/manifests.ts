@@ -20,7 +20,7 @@ export async function readManifest(
   return { manifest, etag: object.etag };
 }
 
-/** @throws {ZonewrightError} `InvalidInput` when there is none */
+/** @throws {ZonewrightError} `InvalidInput` if the manifest does not exist */
 export async function mustReadManifest(
   s3: S3Client,
   name: ObjectName,

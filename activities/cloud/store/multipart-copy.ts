@@ -1,4 +1,4 @@
-/** Lets S3 copy an object by itself: no byte of it comes here. */
+/** Server-side copy of S3 objects, in parts if they are large. */
 import {
   AbortMultipartUploadCommand,
   CompleteMultipartUploadCommand,
@@ -11,31 +11,31 @@ import {
 import type { ObjectName } from './objects.ts';
 import { given } from '../aws/tags.ts';
 
-/** A version of an object, and how long it is. */
+/** An object version and its size. */
 export interface CopySource extends ObjectName {
   readonly versionId: string;
   readonly bytes: number;
 }
 
 export interface CopyOptions {
-  /** Of the copy, instead of the source's. */
+  /** Metadata of the copy. Replaces the source's metadata. */
   readonly metadata: Readonly<Record<string, string>>;
   readonly signal: AbortSignal;
-  /** What S3 is asked to copy in one call. */
+  /** Maximum bytes to copy in one request. */
   readonly partBytes: number;
 }
 
 export interface Copied {
   readonly versionId: string;
-  /** Of the whole copy, base64. S3 says it only of one that it made in one call. */
+  /** Base64 checksum of the whole copy. S3 reports it only for a single-request copy. */
   readonly sha256?: string;
 }
 
-/** S3 copies up to 5 GiB in one call, some 100 MB a second: so a call ends well within its time-out. */
+/** S3 copies about 100 MB a second, so a part of this size finishes well within the timeout. S3's limit is 5 GiB. */
 export const COPY_PART_BYTES = 512 * 1024 ** 2;
-const SIDE_BY_SIDE = 4;
+const CONCURRENCY = 4;
 
-/** Copies to where nothing is: S3 refuses to write over what is there. */
+/** Copies an object version. The copy is conditional: it fails if the destination exists. */
 export async function copyVersion(
   s3: S3Client,
   from: CopySource,
@@ -47,14 +47,15 @@ export async function copyVersion(
   const to = { Bucket, Key, ChecksumAlgorithm: 'SHA256', Metadata } as const;
   if (from.bytes <= partBytes) {
     const copy = { ...to, CopySource, IfNoneMatch: '*', MetadataDirective: 'REPLACE' } as const;
-    const answer = await s3.send(new CopyObjectCommand(copy), { abortSignal });
-    const { CopyObjectResult: { ChecksumSHA256: sha256 = '' } = {}, VersionId: versionId = 'null' } = answer;
+    const response = await s3.send(new CopyObjectCommand(copy), { abortSignal });
+    const { CopyObjectResult: { ChecksumSHA256: sha256 = '' } = {}, VersionId: versionId = 'null' } =
+      response;
     return { versionId, sha256 };
   }
   const { UploadId } = await s3.send(new CreateMultipartUploadCommand(to), { abortSignal });
   const upload = { Bucket, Key, UploadId: given(UploadId, 'UploadId') };
   try {
-    const Parts = await inParts(Math.ceil(from.bytes / partBytes), async (at): Promise<CompletedPart> => {
+    const Parts = await copyParts(Math.ceil(from.bytes / partBytes), async (at): Promise<CompletedPart> => {
       const last = Math.min((at + 1) * partBytes, from.bytes) - 1;
       const part = {
         ...upload,
@@ -72,13 +73,14 @@ export async function copyVersion(
     });
     return { versionId: VersionId };
   } catch (error) {
-    await s3.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined); // the next attempt finds it
+    // If the abort fails, the next attempt cleans up the upload.
+    await s3.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
     throw error;
   }
 }
 
-/** A few at the same time; after a failure none is begun any more. */
-async function inParts<T>(count: number, copy: (at: number) => Promise<T>): Promise<T[]> {
+/** Copies a few parts in parallel. After a failure it starts no more, and waits for those in flight. */
+async function copyParts<T>(count: number, copy: (at: number) => Promise<T>): Promise<T[]> {
   const parts: T[] = [];
   let next = 0;
   const work = async (): Promise<void> => {
@@ -92,7 +94,7 @@ async function inParts<T>(count: number, copy: (at: number) => Promise<T>): Prom
       }
     }
   };
-  const ends = await Promise.allSettled(Array.from({ length: SIDE_BY_SIDE }, work));
-  for (const end of ends) if (end.status === 'rejected') throw end.reason;
+  const results = await Promise.allSettled(Array.from({ length: CONCURRENCY }, work));
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
   return parts;
 }

@@ -25,18 +25,18 @@ export interface ObjectName {
 
 export interface StoredObject {
   readonly text: string;
-  /** Entity tag, which `If-Match` takes. */
+  /** For conditional writes with `If-Match`. */
   readonly etag: string;
-  /** `null` where the bucket keeps no versions, as S3 itself calls it. */
+  /** The string `null` if the bucket is not versioned, as in S3's API. */
   readonly versionId: string;
   readonly modifiedAt: Date;
-  /** Owner tags that it was put with. */
+  /** The owner tags that it was written with. */
   readonly tags: Readonly<Record<string, string>>;
 }
 
 type Tags = Readonly<Record<string, string>>;
 
-/** S3 writes tags in a call of its own, metadata with the object; metadata is ASCII. */
+/** Encodes owner tags as object metadata (ASCII only), which S3 writes with the object instead of in a second request. */
 export const metadataOf = (tags: Tags): Record<string, string> =>
   Object.fromEntries(
     Object.entries(tags)
@@ -55,11 +55,11 @@ export const ownsObject = (owner: Owner, object: Pick<StoredObject, 'tags'>): bo
   ownsByTags(owner, object.tags);
 export const attemptOfObject = (object: Pick<StoredObject, 'tags'>): number => attemptOf(object.tags);
 
-/** Of what grows with a zone and no machine can write: manifests and plans have some 8 KB for each worker. */
+/** Size limit for objects that grow with a zone and that machines cannot write. A worker node adds about 8 KB. */
 export const GROWING_BYTES = 64 * 1_048_576;
 
 /**
- * A small object as text, `undefined` when there is none.
+ * Reads a small object as text. Returns `undefined` if it does not exist.
  *
  * @throws {ZonewrightError} `GateFailed` when it is larger than `maxBytes`
  * @throws {InvalidInput} when its metadata names a newer format
@@ -70,33 +70,33 @@ export async function readObject(
   signal: AbortSignal,
   maxBytes = 1_048_576,
 ): Promise<StoredObject | undefined> {
-  const answer = await orAbsent(s3.send(new GetObjectCommand({ Bucket, Key }), { abortSignal: signal }));
-  if (answer === undefined) return undefined;
-  if ((answer.ContentLength ?? 0) > maxBytes) {
-    await answer.Body?.transformToWebStream().cancel();
+  const response = await orAbsent(s3.send(new GetObjectCommand({ Bucket, Key }), { abortSignal: signal }));
+  if (response === undefined) return undefined;
+  if ((response.ContentLength ?? 0) > maxBytes) {
+    await response.Body?.transformToWebStream().cancel();
     throw new ZonewrightError(
       'GateFailed',
-      `Cannot read "${Bucket}/${Key}": it has ${answer.ContentLength} bytes, expected at most ${maxBytes}`,
+      `Cannot read "${Bucket}/${Key}": it has ${response.ContentLength} bytes, expected at most ${maxBytes}`,
     );
   }
-  const text = (await answer.Body?.transformToString()) ?? '';
-  refuseNewerObject(answer.Metadata, Bucket, Key);
+  const text = (await response.Body?.transformToString()) ?? '';
+  refuseNewerObject(response.Metadata, Bucket, Key);
   return {
     text,
-    etag: answer.ETag ?? '',
-    versionId: answer.VersionId ?? 'null',
-    modifiedAt: answer.LastModified ?? new Date(0),
-    tags: tagsOfMetadata(answer.Metadata),
+    etag: response.ETag ?? '',
+    versionId: response.VersionId ?? 'null',
+    modifiedAt: response.LastModified ?? new Date(0),
+    tags: tagsOfMetadata(response.Metadata),
   };
 }
 
-/** S3 refuses to write over anything but what the caller saw: this ETag, or that there was nothing. */
+/** The condition for a write that succeeds only if the object still has this ETag, or still does not exist. */
 export const overSeen = (etag: string | undefined): Condition =>
   etag === undefined ? { ifNew: true } : { ifMatch: etag };
 
 type Condition = { readonly ifNew: true } | { readonly ifMatch: string };
 
-/** Puts an object; with `ifNew` or `ifMatch` S3 refuses to write over what the caller has not seen. */
+/** Writes an object, conditionally if `condition` is set. */
 export async function putObject(
   s3: S3Client,
   { bucket: Bucket, key: Key }: ObjectName,
@@ -113,34 +113,34 @@ export async function putObject(
     ...(condition && 'ifNew' in condition ? { IfNoneMatch: '*' } : {}),
     ...(condition && 'ifMatch' in condition ? { IfMatch: condition.ifMatch } : {}),
   });
-  const answer = await s3.send(command, { abortSignal: signal });
-  return { etag: answer.ETag ?? '', versionId: answer.VersionId ?? 'null' };
+  const response = await s3.send(command, { abortSignal: signal });
+  return { etag: response.ETag ?? '', versionId: response.VersionId ?? 'null' };
 }
 
-const REFUSALS = ['PreconditionFailed', 'NoSuchKey'];
-/** Of no object, so that nothing is ever written over it. */
-const NOBODYS_ETAG = `"${'0'.repeat(32)}"`;
+const CONDITION_ERRORS = ['PreconditionFailed', 'NoSuchKey'];
+/** An ETag that matches no object, so a write that is conditional on it always fails. */
+const UNMATCHABLE_ETAG = `"${'0'.repeat(32)}"`;
 
 /**
- * Asks for a write that S3 refuses for its condition, which it looks at only where the caller may write at all. So it needs
- * no leave: nothing changes.
+ * Checks write permission by sending a write whose condition always fails; S3 evaluates the condition only for an
+ * authorized caller. The request changes nothing, so it is exempt from the mutation guard.
  *
- * @throws what S3 says where it is refused for anything else
+ * @throws the S3 error, if the write fails for any other reason
  */
 export async function mustBeWritable(s3: S3Client, name: ObjectName, signal: AbortSignal): Promise<void> {
   try {
     await underLeave(
       () => Promise.resolve(),
-      () => putObject(s3, name, '', { ifMatch: NOBODYS_ETAG }, { signal }),
+      () => putObject(s3, name, '', { ifMatch: UNMATCHABLE_ETAG }, { signal }),
     );
   } catch (error) {
-    // S3 calls it `NoSuchKey` where there is no object at all.
-    if (error instanceof S3ServiceException && REFUSALS.includes(error.name)) return;
+    // S3 responds with `NoSuchKey` if the object does not exist.
+    if (error instanceof S3ServiceException && CONDITION_ERRORS.includes(error.name)) return;
     throw error;
   }
   throw new ZonewrightError(
     'CloudRefused',
-    `Cannot use bucket "${name.bucket}": it writes without keeping to conditions, so two operations could write at once`,
+    `Cannot use bucket "${name.bucket}": it ignores conditional writes, so two operations could write at once`,
   );
 }
 
@@ -152,7 +152,7 @@ export interface PutOptions {
   readonly contentType?: string;
 }
 
-/** Deletes one version for good, which leaves no marker. */
+/** Permanently deletes one object version, without leaving a delete marker. */
 export async function deleteVersion(
   s3: S3Client,
   { bucket: Bucket, key: Key }: ObjectName,
@@ -167,7 +167,7 @@ export async function deleteVersion(
   await unlessGone(s3.send(command, { abortSignal: signal }));
 }
 
-/** Every version of every object below a prefix; markers of deletions are none. */
+/** Lists all versions of all objects with a prefix, excluding delete markers. */
 export const versionsBelow = (s3: S3Client, Bucket: string, Prefix: string, signal: AbortSignal) =>
   allPages<{ key: string; versionId: string }>(async (marker) => {
     const [KeyMarker, VersionIdMarker] = marker?.split('\n') ?? [];
@@ -187,7 +187,7 @@ export const versionsBelow = (s3: S3Client, Bucket: string, Prefix: string, sign
     };
   });
 
-/** @throws {ZonewrightError} `GateFailed` when it is no JSON */
+/** @throws {ZonewrightError} `GateFailed` if the text is not JSON */
 export function jsonOf(text: string, { bucket, key }: ObjectName): unknown {
   try {
     return JSON.parse(text);
@@ -197,9 +197,9 @@ export function jsonOf(text: string, { bucket, key }: ObjectName): unknown {
 }
 
 /**
- * Writes a document where there is none yet. A repeat whose first attempt was written is no conflict.
+ * Writes a document unless the key exists. An identical document counts as success, so retries are safe.
  *
- * @throws {ZonewrightError} `Conflict` when there is another
+ * @throws {ZonewrightError} `Conflict` if the key holds a different document
  */
 export async function putOnce(
   s3: S3Client,
@@ -213,21 +213,21 @@ export async function putOnce(
     await putObject(s3, name, text, { ifNew: true }, { signal, metadata });
   } catch (error) {
     if (!isAlreadyThere(error)) throw error;
-    const there = await readObject(s3, name, signal);
-    if (there && isDeepStrictEqual(jsonOf(there.text, name), JSON.parse(text))) return;
+    const existing = await readObject(s3, name, signal);
+    if (existing && isDeepStrictEqual(jsonOf(existing.text, name), JSON.parse(text))) return;
     throw new ZonewrightError(
       'Conflict',
-      `Cannot write "${name.bucket}/${name.key}": there is another document`,
+      `Cannot write "${name.bucket}/${name.key}": it already exists with different content`,
       { cause: error },
     );
   }
 }
 
 /**
- * Writes over what was seen and nothing else.
+ * Writes a document only if the object is unchanged since the caller read it.
  *
- * @param etag of what was seen; absent where there was nothing
- * @throws {NotYet} where something else was written meanwhile: by an earlier attempt, or another operation
+ * @param etag the ETag that the caller read; undefined if the object did not exist
+ * @throws {NotYet} if an earlier attempt or another operation has written the object since
  */
 export async function writeSeen(
   s3: S3Client,
@@ -239,15 +239,16 @@ export async function writeSeen(
   try {
     await putObject(s3, name, JSON.stringify(document), overSeen(etag), { signal });
   } catch (error) {
-    if (isAlreadyThere(error)) throw new NotYet(`writing "${name.key}" again: it changed meanwhile`, 500);
+    if (isAlreadyThere(error))
+      throw new NotYet(`retrying the write of "${name.key}": it was modified concurrently`, 500);
     throw error;
   }
 }
 
-/** As many as S3 takes in one request. */
-const AT_ONCE = 1_000;
+/** S3's limit for one DeleteObjects request. */
+const DELETE_BATCH_SIZE = 1_000;
 
-/** Deletes every version of all objects below some prefixes. @returns how many there were */
+/** Deletes all versions of all objects with these prefixes. @returns the number of deleted versions */
 export async function emptyFolders(
   s3: S3Client,
   bucket: string,
@@ -259,22 +260,22 @@ export async function emptyFolders(
   return found.flat().length;
 }
 
-/** Deletes versions for good, in their order as far as requests go; what is gone already is none the less. */
+/** Permanently deletes versions in batches, in the given order. Versions that are already gone are ignored. */
 export async function deleteVersions(
   s3: S3Client,
   Bucket: string,
   versions: readonly { readonly key: string; readonly versionId: string }[],
   signal: AbortSignal,
 ): Promise<void> {
-  for (let from = 0; from < versions.length; from += AT_ONCE) {
+  for (let from = 0; from < versions.length; from += DELETE_BATCH_SIZE) {
     const Objects = versions
-      .slice(from, from + AT_ONCE)
+      .slice(from, from + DELETE_BATCH_SIZE)
       .map(({ key: Key, versionId }) => ({ Key, ...(versionId === 'null' ? {} : { VersionId: versionId }) }));
     const command = new DeleteObjectsCommand({ Bucket, Delete: { Objects, Quiet: true } });
-    const { Errors: [refused] = [], $metadata } = await s3.send(command, { abortSignal: signal });
-    if (refused === undefined) continue;
-    // The request itself succeeds whatever becomes of its parts.
-    const { Code: name = 'InternalError', Key = '', Message = '' } = refused;
+    const { Errors: [failed] = [], $metadata } = await s3.send(command, { abortSignal: signal });
+    if (failed === undefined) continue;
+    // DeleteObjects succeeds even if individual deletions fail.
+    const { Code: name = 'InternalError', Key = '', Message = '' } = failed;
     const status = name === 'InternalError' ? 500 : 403;
     throw new S3ServiceException({
       name,

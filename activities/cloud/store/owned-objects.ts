@@ -13,8 +13,8 @@ export interface OwnedObject {
 }
 
 /**
- * Objects that an operation or zone put, as their metadata say, among those that `isWanted` names. Whoever bears an owner was
- * put once, so that the newest version of each tells: leases and manifests have thousands.
+ * Lists the objects that match `isWanted` and whose owner metadata is in `scope`. Checks only the newest version of each
+ * key: objects with an owner are written once, while leases and manifests have thousands of versions.
  */
 export async function objectsInScope(
   s3: S3Client,
@@ -25,9 +25,9 @@ export async function objectsInScope(
   signal: AbortSignal,
 ): Promise<OwnedObject[]> {
   const versions = (await versionsBelow(s3, bucket, prefix, signal)).filter(({ key }) => isWanted(key));
-  // S3 lists the newest of each key first.
+  // S3 lists the newest version of each key first.
   const newest = new Map(versions.toReversed().map(({ key, versionId }) => [key, versionId]));
-  const look = async ([key, versionId]: readonly [string, string]) => {
+  const readOwner = async ([key, versionId]: readonly [string, string]) => {
     const command = new HeadObjectCommand({
       Bucket: bucket,
       Key: key,
@@ -36,5 +36,5 @@ export async function objectsInScope(
     const head = await orAbsent(s3.send(command, { abortSignal: signal }));
     return { key, versionId, tags: tagsOfMetadata(head?.Metadata) };
   };
-  return (await pMap(newest, look, SOME_AT_ONCE)).filter(({ tags }) => inScope(scope, tags));
+  return (await pMap(newest, readOwner, SOME_AT_ONCE)).filter(({ tags }) => inScope(scope, tags));
 }

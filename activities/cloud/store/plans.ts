@@ -11,11 +11,11 @@ import { FORMAT_METADATA } from '../../../domain/store/formats.ts';
 import { isAlreadyThere } from '../aws/errors.ts';
 import { GROWING_BYTES, putObject, readObject } from './objects.ts';
 
-/** Where plans are kept, and other texts of operations. */
+/** Stores the plans and other large texts of operations. */
 export interface PlanStore {
   readonly bucket: string;
   readonly read: (key: string, signal: AbortSignal) => Promise<string | undefined>;
-  /** Writes what is not there yet; false when it is there. */
+  /** Writes the text unless the key exists. Returns false if it exists. */
   readonly write: (key: string, text: string, signal: AbortSignal) => Promise<boolean>;
 }
 
@@ -33,7 +33,7 @@ export const planStore = (s3: S3Client, bucket: string): PlanStore => ({
   },
 });
 
-/** One page of a text of an operation. @throws {ZonewrightError} `GateFailed` when it is gone */
+/** Reads one page of an operation's stored text. @throws {ZonewrightError} `GateFailed` if it does not exist */
 export async function mustReadPage(
   { bucket, read }: PlanStore,
   page: PageName,
@@ -42,10 +42,10 @@ export async function mustReadPage(
   const key = pageKey(page);
   const text = await read(key, signal);
   if (text !== undefined) return text;
-  throw new ZonewrightError('GateFailed', `Cannot read "${bucket}/${key}": it is gone`);
+  throw new ZonewrightError('GateFailed', `Cannot read "${bucket}/${key}": it no longer exists`);
 }
 
-/** All of such a text. */
+/** Reads and joins all pages of an operation's stored text. */
 export async function mustReadPages(
   store: PlanStore,
   text: Omit<PageName, 'page'>,
@@ -56,7 +56,7 @@ export async function mustReadPages(
   return (await pMap(Array(pages).keys(), read, SOME_AT_ONCE)).join('');
 }
 
-/** The text of the plan that an operation keeps. @throws {ZonewrightError} `GateFailed` when it keeps none */
+/** Reads an operation's plan as JSON text. @throws {ZonewrightError} `GateFailed` if it does not exist */
 export async function mustReadPlan(
   store: PlanStore,
   operation: string,
@@ -65,10 +65,10 @@ export async function mustReadPlan(
   const key = planKey(operation);
   const text = await store.read(key, signal);
   if (text !== undefined) return text;
-  throw new ZonewrightError('GateFailed', `Cannot read plan "${store.bucket}/${key}": it is gone`);
+  throw new ZonewrightError('GateFailed', `Cannot read plan "${store.bucket}/${key}": it no longer exists`);
 }
 
-/** The same as a plan. */
+/** Reads and parses an operation's plan. */
 export const readPlan = async <T extends Planned>(
   store: PlanStore,
   operation: string,
@@ -76,9 +76,9 @@ export const readPlan = async <T extends Planned>(
 ): Promise<PlanMade<T>> => JSON.parse(await mustReadPlan(store, operation, signal)) as PlanMade<T>;
 
 /**
- * A text that a plan holds, or says where it lies.
+ * Returns a text that a plan contains inline or references in S3.
  *
- * @throws {ZonewrightError} `GateFailed` when it is not there, or another than was planned
+ * @throws {ZonewrightError} `GateFailed` if the object is missing or its digest differs from the plan
  */
 export async function textOf(
   s3: S3Client,
@@ -91,6 +91,6 @@ export async function textOf(
   if (found !== undefined && sha256Hex(found.text) === sha256) return found.text;
   throw new ZonewrightError(
     'GateFailed',
-    `Cannot use "${bucket}/${key}": it is ${found === undefined ? 'gone' : 'not what was planned'}`,
+    `Cannot use "${bucket}/${key}": ${found === undefined ? 'it no longer exists' : 'its content differs from the plan'}`,
   );
 }

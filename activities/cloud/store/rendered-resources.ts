@@ -1,4 +1,4 @@
-/** Initial resources as the client has put them into the zone store. */
+/** Reads a zone's initial Kubernetes resources, which the client rendered and uploaded to the zone store. */
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import { hash } from 'node:crypto';
@@ -12,18 +12,18 @@ import {
 import type { RenderedDocument, Stage } from '../../../domain/zone/kubernetes/resource-stages.ts';
 import { readObject } from './objects.ts';
 
-/** @throws {ZonewrightError} `GateFailed` unless it is exactly what was planned */
+/** @throws {ZonewrightError} `GateFailed` if the document is missing or its digest differs from the plan */
 export async function readRendered(s3: S3Client, bucket: string, digest: string): Promise<RenderedDocument> {
   const name = { bucket, key: renderedKey(digest) };
   const found = await readObject(s3, name, Context.current().cancellationSignal, MAX_RENDERED_BYTES);
   if (found === undefined || hash('sha256', found.text) !== digest) {
-    const why = found === undefined ? 'it is gone' : 'it is not what was planned';
+    const why = found === undefined ? 'it no longer exists' : 'its content differs from the plan';
     throw new ZonewrightError('GateFailed', `Cannot use "${bucket}/${name.key}": ${why}`);
   }
   return parseExactJson(found.text) as RenderedDocument;
 }
 
-/** All that a history holds of the objects of a stage. */
+/** Refers to the objects of one stage. Workflow histories hold this instead of the objects. */
 export interface StageRef {
   readonly bucket: string;
   readonly digest: string;

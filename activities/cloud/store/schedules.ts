@@ -1,4 +1,4 @@
-/** What the zone store keeps of schedules and watches, which live in Temporal. */
+/** Reads the zone store's copies of schedules and watches. The live ones are in Temporal. */
 import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
 import { SOME_AT_ONCE } from '../../../domain/batches.ts';
@@ -8,7 +8,7 @@ import { readStored, skipUnreadable, type OnUnreadable } from '../../../domain/s
 import { keptWatchSchema, watchKey, type KeptWatch } from '../../../domain/zone/operations/watch.ts';
 import { readObject, type ObjectName } from './objects.ts';
 
-/** With what a zone is watched; undefined where nobody watches it. */
+/** Reads a zone's watch settings; undefined if the zone is not watched. */
 export async function readWatch(
   s3: S3Client,
   bucket: string,
@@ -24,11 +24,11 @@ export async function readWatch(
   return watch;
 }
 
-/** Schedules that are about one of these, in the order of their ids. @param about zones and environments */
+/** Reads schedules, sorted by id. @param targets the zones and environments whose schedules to return */
 export async function readSchedules(
   s3: S3Client,
   bucket: string,
-  about: readonly string[],
+  targets: readonly string[],
   signal: AbortSignal,
   onUnreadable: OnUnreadable,
 ): Promise<KeptSchedule[]> {
@@ -45,7 +45,7 @@ export async function readSchedules(
     keys,
     async (key) => {
       const schedule = await skipUnreadable(readSchedule(s3, { bucket, key }, signal), onUnreadable);
-      return schedule !== undefined && about.includes(schedule.zone) ? [schedule] : [];
+      return schedule !== undefined && targets.includes(schedule.zone) ? [schedule] : [];
     },
     SOME_AT_ONCE,
   );

@@ -15,7 +15,7 @@ import { isAlreadyThere, isNotFound } from '../aws/errors.ts';
 
 const bytes = z.base64().transform((text) => Buffer.from(text, 'base64'));
 
-/** A text under AES-256-GCM, with its data key as KMS wrapped it: only who may ask KMS can read it. */
+/** Text encrypted with AES-256-GCM and its KMS-encrypted data key. Reading it requires `kms:Decrypt`. */
 export const sealedSchema = z.strictObject({
   algorithm: z.literal('AES-256-GCM'),
   /** The data key, encrypted by the KMS key. */
@@ -26,14 +26,14 @@ export const sealedSchema = z.strictObject({
 });
 export type Sealed = z.infer<typeof sealedSchema>;
 
-/** Seals a text for one place: moved elsewhere it cannot be opened. */
+/** Encrypts a text and binds it to `place`, its location: a copy elsewhere cannot be decrypted. */
 export async function seal(
   kms: KMSClient,
   text: string,
   place: string,
   signal: AbortSignal,
 ): Promise<Sealed> {
-  const { Plaintext, CiphertextBlob } = await dataKey(kms, place, signal);
+  const { Plaintext, CiphertextBlob } = await generateDataKey(kms, place, signal);
   const key = Buffer.from(Plaintext ?? []);
   try {
     const nonce = randomBytes(12);
@@ -52,7 +52,7 @@ export async function seal(
   }
 }
 
-/** Opens what `seal` sealed for the same place. */
+/** Decrypts the result of `seal`. `place` must be the same. */
 export async function unseal(
   kms: KMSClient,
   sealed: unknown,
@@ -76,8 +76,8 @@ export async function unseal(
   }
 }
 
-/** A new data key under the account's key, which is made at first use. */
-async function dataKey(kms: KMSClient, place: string, signal: AbortSignal) {
+/** Generates a data key under the account's KMS key, which is created on first use. */
+async function generateDataKey(kms: KMSClient, place: string, signal: AbortSignal) {
   const generate = () => {
     const command = new GenerateDataKeyCommand({
       KeyId: SEALING_KEY,
@@ -90,22 +90,22 @@ async function dataKey(kms: KMSClient, place: string, signal: AbortSignal) {
     return await generate();
   } catch (error) {
     if (!isNotFound(error)) throw error;
-    await createKey(kms);
+    await createKeyOnce(kms);
     return generate();
   }
 }
 
-/** What the process makes at this moment: five authorities of a new zone ask at once. */
-const making = new WeakMap<KMSClient, Promise<void>>();
+/** Key creations in progress. The five CAs of a new zone all need the key at the same time. */
+const pendingKeys = new WeakMap<KMSClient, Promise<void>>();
 
-function createKey(kms: KMSClient): Promise<void> {
-  const now = making.get(kms) ?? makeKey(kms).finally(() => making.delete(kms));
-  making.set(kms, now);
-  return now;
+function createKeyOnce(kms: KMSClient): Promise<void> {
+  const pending = pendingKeys.get(kms) ?? createAliasedKey(kms).finally(() => pendingKeys.delete(kms));
+  pendingKeys.set(kms, pending);
+  return pending;
 }
 
-/** KMS takes no token: of several workers that make one, the alias decides, and the others take theirs back. */
-async function makeKey(kms: KMSClient): Promise<void> {
+/** CreateKey has no idempotency token. If Temporal workers race, one gets the alias and the others delete their keys. */
+async function createAliasedKey(kms: KMSClient): Promise<void> {
   const create = new CreateKeyCommand({
     Description: 'Seals the keys of zone authorities',
     Tags: [
@@ -118,7 +118,7 @@ async function makeKey(kms: KMSClient): Promise<void> {
   try {
     await kms.send(new CreateAliasCommand({ AliasName: SEALING_KEY, TargetKeyId: KeyId }));
   } catch (error) {
-    // Nothing was sealed with it; until it is gone it costs nothing.
+    // Nothing was encrypted with this key, and a key that is pending deletion costs nothing.
     await kms.send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 7 }));
     if (!isAlreadyThere(error)) throw error;
   }

@@ -24,7 +24,7 @@ export interface StoredServices {
   readonly etag: string;
 }
 
-/** The manifest of a zone, and the record of its services where there is one. */
+/** Reads a zone's manifest and, if it exists, its services record. */
 export async function readZoneServices(s3: S3Client, { bucket, zone }: ServicesName, signal: AbortSignal) {
   const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
   const key = servicesRecordKey(zone);
@@ -36,7 +36,7 @@ export async function readZoneServices(s3: S3Client, { bucket, zone }: ServicesN
   return { manifest, stored };
 }
 
-/** What plans about services need of their zone. @throws {ZonewrightError} `Conflict` unless it is active */
+/** Reads the zone state for planning service changes. @throws {ZonewrightError} `Conflict` unless the zone is active */
 export async function readActiveZoneState(
   s3: S3Client,
   name: ServicesName,
@@ -47,7 +47,7 @@ export async function readActiveZoneState(
   throw new ZonewrightError('Conflict', `Cannot change services of "${name.zone}": it is ${manifest.state}`);
 }
 
-/** Services that somebody has sent, as they are to be. */
+/** Reads the desired services that a client uploaded. `services` is the digest of the document. */
 export async function mustReadServices(
   s3: S3Client,
   { bucket, services }: { readonly bucket: string; readonly services: string },
@@ -57,6 +57,6 @@ export async function mustReadServices(
   const found = await readObject(s3, { bucket, key }, signal, GROWING_BYTES);
   if (found !== undefined && sha256Hex(found.text) === services)
     return parse(servicesSchema, JSON.parse(found.text), `"${key}"`);
-  const what = found === undefined ? 'there are none' : 'they are not what their name says';
-  throw new ZonewrightError('InvalidInput', `Cannot read services "${bucket}/${key}": ${what}`);
+  const reason = found === undefined ? 'the object does not exist' : 'the content does not match its digest';
+  throw new ZonewrightError('InvalidInput', `Cannot read services "${bucket}/${key}": ${reason}`);
 }

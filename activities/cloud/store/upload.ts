@@ -22,25 +22,25 @@ export interface UploadOptions {
   readonly signal: AbortSignal;
   /** Called as bytes arrive. */
   readonly onBytes?: (total: number) => void;
-  /** Bytes of a part; S3 takes at least 5 MiB but for the last, and at most 10,000 parts. */
+  /** Part size. S3 requires at least 5 MiB for all but the last part, and allows at most 10,000 parts. */
   readonly partBytes?: number;
 }
 
 export interface Uploaded {
   readonly versionId: string;
   readonly bytes: number;
-  /** Of the whole object, hexadecimal. */
+  /** Hexadecimal checksum of the whole object. */
   readonly sha256: string;
-  /** As S3 says it of an object in parts: `<base64>-<parts>`. */
+  /** S3's composite checksum of a multipart object: `<base64>-<parts>`. */
   readonly partsSha256: string;
 }
 
 const PART_BYTES = 5 * 1024 * 1024;
 /**
- * Puts a stream as one new object, in parts and in constant memory: what S3 has not taken yet holds the source back.
- * What S3 says of the version that it made must be what was sent.
+ * Uploads a stream as a new object, in parts and in constant memory, with backpressure on the source. Then verifies the
+ * size and checksum that S3 reports.
  *
- * @throws {ZonewrightError} `GateFailed` when S3 has something else, or when the stream was empty
+ * @throws {ZonewrightError} `GateFailed` if the stored object differs or the stream was empty
  */
 export async function uploadStream(
   s3: S3Client,
@@ -65,7 +65,8 @@ export async function uploadStream(
     await compareStored(s3, { ...name, versionId: VersionId }, { bytes, partsSha256 }, signal);
     return { versionId: VersionId, bytes, sha256, partsSha256 };
   } catch (error) {
-    await s3.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined); // the next attempt finds it
+    // If the abort fails, the next attempt cleans up the upload.
+    await s3.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
     throw error;
   }
 }
@@ -77,7 +78,7 @@ async function sendParts(
   { signal, onBytes, partBytes = PART_BYTES }: UploadOptions,
 ) {
   const whole = createHash('sha256');
-  const parts = new Parts(s3, upload, signal);
+  const parts = new PartUploader(s3, upload, signal);
   let bytes = 0;
   let buffer = Buffer.allocUnsafe(partBytes);
   let filled = 0;
@@ -99,7 +100,7 @@ async function sendParts(
       onBytes?.(bytes);
     }
     if (bytes === 0)
-      throw new ZonewrightError('GateFailed', `Cannot store "${upload.Key}": there is nothing in it`);
+      throw new ZonewrightError('GateFailed', `Cannot store "${upload.Key}": the stream is empty`);
     if (filled > 0) await parts.send(buffer, filled);
   } finally {
     await parts.settled();
@@ -120,17 +121,17 @@ async function compareStored(
     ...(versionId === 'null' ? {} : { VersionId: versionId }),
   });
   const { ContentLength, ChecksumSHA256 = '' } = await s3.send(command, { abortSignal: signal });
-  // Some answer without the number of parts.
+  // Some S3 implementations omit the number of parts.
   const [stored] = ChecksumSHA256.split('-');
   const [expected] = sent.partsSha256.split('-');
   if (ContentLength === sent.bytes && stored === expected) return;
   throw new ZonewrightError(
     'GateFailed',
-    `S3 has something else at version ${versionId} of "${Bucket}/${Key}": ${ContentLength} bytes of ${ChecksumSHA256 || 'no SHA-256'}, sent were ${sent.bytes} of ${sent.partsSha256}`,
+    `Version ${versionId} of "${Bucket}/${Key}" differs from the upload: S3 has ${ContentLength} bytes with checksum ${ChecksumSHA256 || '(none)'}, expected ${sent.bytes} bytes with checksum ${sent.partsSha256}`,
   );
 }
 
-/** Ends every upload below a prefix that was begun and never completed; returns how many there were. */
+/** Aborts all incomplete multipart uploads with a prefix, and returns their number. */
 export async function abortUploads(
   s3: S3Client,
   Bucket: string,
@@ -160,19 +161,19 @@ export async function abortUploads(
 }
 
 const MAX_PARTS = 10_000;
-/** Parts on their way at the same time; with the one that fills, this bounds the memory. */
+/** Parts uploaded in parallel. Together with the part being filled, this bounds memory use. */
 const IN_FLIGHT = 3;
-const TRIES = 4;
+const MAX_ATTEMPTS = 4;
 
-/** An upload in parts that has begun. */
+/** Identifies a multipart upload in progress. */
 export interface Upload {
   readonly Bucket: string;
   readonly Key: string;
   readonly UploadId: string;
 }
 
-/** Parts on their way: a few at the same time, their memory used again. */
-class Parts {
+/** Uploads a few parts in parallel and reuses their buffers. */
+class PartUploader {
   readonly #s3: S3Client;
   readonly #upload: Upload;
   readonly #signal: AbortSignal;
@@ -189,12 +190,12 @@ class Parts {
     this.#signal = signal;
   }
 
-  /** Memory of a part that has been sent. */
+  /** Returns the buffer of an uploaded part for reuse, if there is one. */
   free(): Buffer<ArrayBuffer> | undefined {
     return this.#free.pop();
   }
 
-  /** Takes the memory over, and returns once there is room for another part. */
+  /** Takes ownership of the buffer and starts its upload. Returns once there is room for another part. */
   async send(buffer: Buffer<ArrayBuffer>, bytes: number): Promise<void> {
     const at = this.#launched++;
     if (at >= MAX_PARTS)
@@ -212,7 +213,7 @@ class Parts {
 
   async #send(buffer: Buffer<ArrayBuffer>, bytes: number, at: number): Promise<void> {
     const body = buffer.subarray(0, bytes);
-    // In a thread of its own: the one that everything runs in has the whole stream to hash.
+    // WebCrypto hashes in the thread pool. The main thread is busy hashing the whole stream.
     const digest = Buffer.from(await webcrypto.subtle.digest('SHA-256', body));
     this.#digests[at] = digest;
     this.#parts[at] = await sendPart(
@@ -224,12 +225,12 @@ class Parts {
     this.#free.push(buffer);
   }
 
-  /** Waits until nothing is on its way any more. */
+  /** Waits until no part is in flight. */
   settled(): Promise<unknown> {
     return Promise.allSettled(this.#flying);
   }
 
-  /** @throws {Error} what a part failed with */
+  /** @throws {Error} the error of the first part that failed */
   completed(): { readonly parts: readonly CompletedPart[]; readonly partsSha256: string } {
     if (this.#failure !== undefined) throw this.#failure;
     const digest = createHash('sha256').update(Buffer.concat(this.#digests)).digest('base64');
@@ -237,7 +238,7 @@ class Parts {
   }
 }
 
-/** A part is in memory still, so that a throttle or a lost connection costs one part and not the whole stream. */
+/** Retries the part from memory, so throttling or a lost connection does not restart the whole stream. */
 async function sendPart(
   s3: S3Client,
   part: UploadPartCommandInput,
@@ -245,20 +246,20 @@ async function sendPart(
   signal: AbortSignal,
 ): Promise<CompletedPart> {
   const ChecksumSHA256 = digest.toString('base64');
-  for (let tried = 1; ; tried++) {
+  for (let attempt = 1; ; attempt++) {
     try {
       const command = signedWith(digest, new UploadPartCommand({ ...part, ChecksumSHA256 }));
       const { ETag } = await s3.send(command, { abortSignal: signal });
       return { PartNumber: part.PartNumber, ETag, ChecksumSHA256 };
     } catch (error) {
-      const mayPass = fromCloudError('upload a part', error)?.type === 'CloudUnavailable';
-      if (!mayPass || tried === TRIES || signal.aborted) throw error;
-      await sleep(250 * 2 ** tried, undefined, { signal });
+      const isTransient = fromCloudError('upload a part', error)?.type === 'CloudUnavailable';
+      if (!isTransient || attempt === MAX_ATTEMPTS || signal.aborted) throw error;
+      await sleep(250 * 2 ** attempt, undefined, { signal });
     }
   }
 }
 
-/** The signature is over the body's SHA-256: said here, it is not computed a second time. */
+/** Passes the body's SHA-256 to the request signer, which would otherwise compute it again. */
 function signedWith(digest: Buffer, command: UploadPartCommand): UploadPartCommand {
   command.middlewareStack.add(
     (next) => (args) => {
