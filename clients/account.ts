@@ -1,11 +1,11 @@
-/** Whose account this is, and whether it can be that of the context. */
+/** Identifies the AWS account of the current credentials, and checks it against the context. */
 import { GetCallerIdentityCommand } from '@aws-sdk/client-sts';
 import type { AwsClients } from '../connections/aws.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
 import { mustBeStore } from './zone-store.ts';
 
-/** Who asks, and where. */
+/** The AWS identity of the current credentials. */
 export interface Caller {
   readonly accountId: string;
   readonly arn: string;
@@ -16,21 +16,21 @@ export async function callerOf({ sts }: Pick<AwsClients, 'sts'>): Promise<Caller
   return { accountId, arn };
 }
 
-/** The context names parts of the environment's account: credentials of another would work there. */
+/** Checks that the credentials belong to the same account as the roles and permissions boundary in the context. */
 export function accountIssues(
   { aws }: Pick<ZonewrightContext, 'aws'>,
   { accountId }: Pick<Caller, 'accountId'>,
 ): InputIssue[] {
   const named = { permissionsBoundary: aws.permissionsBoundary, ...aws.roles };
   return Object.entries(named).flatMap(([name, arn]) => {
-    const expected = `credentials of account ${arn?.split(':')[4]}, which "aws.${name}" is of`;
+    const expected = `credentials of account ${arn?.split(':')[4]}, which owns "aws.${name}"`;
     return arn === undefined || arn.split(':')[4] === accountId
       ? []
       : [{ path: 'account', value: accountId, expected }];
   });
 }
 
-/** @returns its id @throws {InvalidInput} where it is another than the context's, or its store cannot be one */
+/** @returns the account id @throws {InvalidInput} if it is not the context's account, or the zone store is unusable */
 export async function mustBeAccount(
   aws: Pick<AwsClients, 'sts' | 's3'>,
   context: ZonewrightContext,

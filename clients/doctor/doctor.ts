@@ -1,4 +1,4 @@
-/** All that an environment needs before anything is made in it. Looks, and changes nothing. */
+/** Read-only preflight checks of everything that an environment needs before zones are created in it. */
 import { asClientError, withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { unservedAdvice, unservedVersions } from '../../connections/pollers.ts';
@@ -20,12 +20,12 @@ import { LEAST, quotaIssues } from '../quotas.ts';
 import { temporalIssues } from '../temporal-identity.ts';
 
 export interface Shortfall extends InputIssue {
-  /** What was looked at: `store`. */
+  /** Name of the check that failed, e.g. `store`. */
   readonly check: string;
 }
 
 export interface Diagnosis {
-  /** Whoever asked; absent where AWS does not say. */
+  /** The AWS identity that ran the checks. Absent if it could not be determined. */
   readonly caller?: Caller;
   readonly checks: readonly { readonly check: string; readonly passed: boolean }[];
   readonly shortfalls: readonly Shortfall[];
@@ -34,44 +34,48 @@ export interface Diagnosis {
 }
 
 export interface Visit {
-  /** Workers whose permissions are looked at. */
+  /** The Temporal worker roles whose permissions are checked. */
   readonly roles: readonly WorkerRole[];
-  /** A zone that the account shall have room for. */
+  /** A zone file to check against the account's quotas and offerings. */
   readonly file?: string | undefined;
-  /** The credentials are those of a worker's machine: a check that they may not make is skipped instead of failed. */
+  /** Set when running with a Temporal worker's credentials: a check that AWS denies is skipped instead of failed. */
   readonly onWorker?: boolean;
 }
 
-/** Of checks that throw what is missing. */
-const NOTHING = (): readonly InputIssue[] => [];
+/** The result of a check that reports its issues by throwing. */
+const noIssues = (): readonly InputIssue[] => [];
 
-type Check = readonly [check: string, look: (skip: Skip) => Promise<readonly InputIssue[]>];
+type Check = readonly [check: string, run: (skip: Skip) => Promise<readonly InputIssue[]>];
 
-/** Makes all checks side by side. @returns everything that is missing */
+/** Runs all checks concurrently and returns every problem found. */
 export async function examine(
   context: ZonewrightContext,
   { roles, file, onWorker = false }: Visit,
 ): Promise<Diagnosis> {
   return withAws(context, async (aws) => {
-    const machines = look(context, ['temporal', () => temporalIssues(context)]);
+    const temporal = runCheck(context, ['temporal', () => temporalIssues(context)]);
     const versions = checkWorkerVersions(context);
     let caller: Caller | undefined;
-    const credentials = await look(context, [
+    const credentials = await runCheck(context, [
       'credentials',
       async () => accountIssues(context, (caller = await callerOf(aws))),
     ]);
     const others = caller === undefined ? [] : checksOf({ aws, context, caller, onWorker }, roles, file);
-    const looked = [
-      ...(await Promise.all([credentials, ...others.map((one) => look(context, one, onWorker)), machines])),
+    const outcomes = [
+      ...(await Promise.all([
+        credentials,
+        ...others.map((one) => runCheck(context, one, onWorker)),
+        temporal,
+      ])),
       ...(await versions),
     ];
     return {
       ...(caller && { caller }),
-      checks: looked
+      checks: outcomes
         .filter(({ ran }) => ran)
         .map(({ check, issues }) => ({ check, passed: issues.length === 0 })),
-      shortfalls: looked.flatMap(({ check, issues }) => issues.map((issue) => ({ check, ...issue }))),
-      skipped: looked.flatMap(({ check, skipped }) => skipped.map((reason) => ({ check, reason }))),
+      shortfalls: outcomes.flatMap(({ check, issues }) => issues.map((issue) => ({ check, ...issue }))),
+      skipped: outcomes.flatMap(({ check, skipped }) => skipped.map((reason) => ({ check, reason }))),
     };
   });
 }
@@ -79,7 +83,7 @@ export async function examine(
 function checksOf(examiner: Examiner, roles: readonly WorkerRole[], file: string | undefined): Check[] {
   const { aws, context, caller } = examiner;
   const zone: Check[] =
-    file === undefined ? [] : [[file, () => examineZone(context, aws, file).then(NOTHING)]];
+    file === undefined ? [] : [[file, () => examineZone(context, aws, file).then(noIssues)]];
   return [
     ...roles.map((role): Check => [
       `permissions of ${role}`,
@@ -87,12 +91,12 @@ function checksOf(examiner: Examiner, roles: readonly WorkerRole[], file: string
     ]),
     ['store', () => checkStore(examiner, roles)],
     ['quotas', () => quotaIssues(aws, context, LEAST)],
-    ['availability zones', () => availabilityZones(aws).then(NOTHING)],
+    ['availability zones', () => availabilityZones(aws).then(noIssues)],
     ['delegation', () => delegationIssues(aws, context)],
     [
       'volume keys',
       async (skip) => {
-        // The check of the file itself reports what is wrong with it.
+        // Ignore an invalid file here: the file's own check reports it.
         const read = file === undefined ? undefined : await readZoneSpec(file).catch(() => undefined);
         const principals = () => principalsOf(examiner, 'aws');
         return volumeKeyIssues(aws, { accountId: caller.accountId, principals, spec: read?.spec }, skip);
@@ -102,7 +106,7 @@ function checksOf(examiner: Examiner, roles: readonly WorkerRole[], file: string
   ];
 }
 
-/** A worker's machine may have no right but to assume its role, and S3 then answers as if the bucket were another account's. */
+/** A worker's machine may only be allowed to assume its role. S3 then responds as if another account owned the bucket. */
 async function checkStore(
   { aws, context, caller, onWorker }: Examiner,
   [role]: readonly WorkerRole[],
@@ -112,7 +116,7 @@ async function checkStore(
   return withAws(context, (asRole) => storeIssues(asRole, context, caller.accountId), role);
 }
 
-/** Left out if this computer cannot reach Temporal: an account is often examined before Temporal runs. */
+/** Omitted if Temporal is unreachable, because `doctor` is often run before Temporal is set up. */
 async function checkWorkerVersions(context: ZonewrightContext): Promise<Outcome[]> {
   const client = await connectTemporal(context).catch(() => undefined);
   if (client === undefined) return [];
@@ -123,7 +127,7 @@ async function checkWorkerVersions(context: ZonewrightContext): Promise<Outcome[
       expected: `a running worker: ${unservedAdvice(one)}`,
     }));
   try {
-    return [await look(context, ['worker versions', issues])];
+    return [await runCheck(context, ['worker versions', issues])];
   } finally {
     await client.connection.close();
   }
@@ -131,25 +135,25 @@ async function checkWorkerVersions(context: ZonewrightContext): Promise<Outcome[
 
 interface Outcome {
   readonly check: string;
-  /** False if it was skipped as a whole. */
+  /** False if the whole check was skipped. */
   readonly ran: boolean;
   readonly issues: readonly InputIssue[];
   readonly skipped: readonly string[];
 }
 
-/** A check that cannot be made has failed, unless AWS refused it and `maySkip` is set. */
-async function look(context: ZonewrightContext, [check, ask]: Check, maySkip = false): Promise<Outcome> {
+/** A check that cannot run counts as failed, unless AWS denied it and `maySkip` is set. */
+async function runCheck(context: ZonewrightContext, [check, run]: Check, maySkip = false): Promise<Outcome> {
   const skipped: string[] = [];
   const outcome = (issues: readonly InputIssue[]): Outcome => ({ check, ran: true, issues, skipped });
   try {
-    return outcome(await ask((reason) => void skipped.push(reason)));
+    return outcome(await run((reason) => void skipped.push(reason)));
   } catch (error) {
     if (error instanceof InvalidInput) return outcome(error.issues);
     if (maySkip && isDenied(error))
       return { check, ran: false, issues: [], skipped: ['these credentials may not read it'] };
     const { name, message } = error as Error;
-    const said = asClientError(context, error) as Error;
-    const value = said === error ? `${name}: ${message}` : `${said.message}: ${message}`;
-    return outcome([{ path: check, value, expected: remedyOf(name) ?? 'an answer' }]);
+    const translated = asClientError(context, error) as Error;
+    const value = translated === error ? `${name}: ${message}` : `${translated.message}: ${message}`;
+    return outcome([{ path: check, value, expected: remedyOf(name) ?? 'a successful response' }]);
   }
 }

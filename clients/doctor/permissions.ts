@@ -1,4 +1,4 @@
-/** Whether workers may do what they have to: asked of EC2 by dry runs, and of IAM about all that these cannot tell. */
+/** Checks the Temporal workers' AWS permissions: with EC2 dry runs where possible, otherwise with IAM's simulator. */
 import type { Role } from '@aws-sdk/client-iam';
 import { loadEc2, loadIam, withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
@@ -15,45 +15,50 @@ export interface Examiner {
   readonly aws: AwsClients;
   readonly context: ZonewrightContext;
   readonly caller: Caller;
-  /** The credentials are those of a worker's machine, which may read little. */
+  /** Set when running with a Temporal worker's credentials, which have few read permissions. */
   readonly onWorker: boolean;
 }
 
 /**
- * What a worker's policy allows and its principal may not do. The principal is the role that the context names. Without
- * one, a worker runs as the caller or with the instance profile that `aws setup` made, and both are checked.
+ * Finds the actions that a worker needs but its principal is denied. The principal is the role named in the context. If
+ * none is named, a worker runs as the caller or with the instance profile from `aws setup`, and both are checked.
  */
 export async function permissionIssues(
-  examiner: Examiner,
+  doctor: Examiner,
   host: WorkerRole,
   skip: Skip,
 ): Promise<InputIssue[]> {
-  const { aws, context, caller, onWorker } = examiner;
+  const { aws, context, caller, onWorker } = doctor;
   const place = { region: context.aws.region, accountId: caller.accountId, bucket: context.store.bucket };
   const statements = workerPolicy(host, place).Statement;
   const named = context.aws.roles?.[host];
   const canAssume = named === undefined || (await mayAssume(context, host));
-  const issues = canAssume ? [] : await refusedRole(examiner, host, named, skip);
+  const issues = canAssume ? [] : await refusedRole(doctor, host, named, skip);
   const dry = canAssume
     ? await withAws(context, ({ ec2 }) => dryRuns(ec2, statements), host)
     : new Map<string, boolean>();
   const refused = [...dry].flatMap(([action, allowed]) => (allowed ? [] : [action]));
-  const open = statements.map((one) => ({ ...one, Action: one.Action.filter((action) => !dry.has(action)) }));
+  const untested = statements.map((one) => ({
+    ...one,
+    Action: one.Action.filter((action) => !dry.has(action)),
+  }));
   const lacking = (principal: string, actions: readonly string[]): InputIssue[] => {
-    const expected = `all that "zonewright aws policy --host ${host}" prints`;
+    const expected = `every permission that "zonewright aws policy --host ${host}" prints`;
     const value = [...new Set(actions)].toSorted();
     return value.length === 0 ? [] : [{ path: `permissions of ${principal}`, value, expected }];
   };
   try {
-    const [principal = caller.arn, ofStack] = await principalsOf(examiner, host);
+    const [principal = caller.arn, stackRole] = await principalsOf(doctor, host);
     return [
       ...issues,
-      ...lacking(principal, [...refused, ...(await simulateAll(aws, place, principal, open))]),
-      ...(ofStack === undefined ? [] : lacking(ofStack, await simulateAll(aws, place, ofStack, statements))),
+      ...lacking(principal, [...refused, ...(await simulateAll(aws, place, principal, untested))]),
+      ...(stackRole === undefined
+        ? []
+        : lacking(stackRole, await simulateAll(aws, place, stackRole, statements))),
     ];
   } catch (error) {
     if (!isDenied(error) || (!onWorker && issues.length === 0)) throw error;
-    const { size } = new Set(open.flatMap(({ Action }) => Action));
+    const { size } = new Set(untested.flatMap(({ Action }) => Action));
     skip(`${size} actions have no dry run, and these credentials may not simulate policies`);
     return [...issues, ...lacking(named ?? caller.arn, refused)];
   }
@@ -69,7 +74,7 @@ async function mayAssume(context: ZonewrightContext, host: WorkerRole): Promise<
   }
 }
 
-/** A user who shares the workers' context need not be able to assume their roles, as long as some principal is. */
+/** A user who shares the workers' context need not be able to assume their roles, as long as some principal can. */
 async function refusedRole(
   { aws, caller, onWorker }: Examiner,
   host: WorkerRole,
@@ -106,7 +111,7 @@ export async function principalsOf({ aws, context, caller }: Examiner, host: Wor
   return [...new Set([own, (await readableRole(aws, workerRole(host)))?.Arn ?? own])];
 }
 
-/** EC2 actions on which a dry run says yes or no. A dry run names no real resource and so meets no condition. */
+/** Dry-runs the EC2 actions. Skips conditional statements: a dry run names no real resource, so it meets no condition. */
 async function dryRuns(
   ec2: AwsClients['ec2'],
   statements: readonly PolicyStatement[],
@@ -114,15 +119,15 @@ async function dryRuns(
   const actions = statements
     .filter(({ Condition }) => Condition === undefined)
     .flatMap(({ Action }) => Action.filter((action) => action.startsWith('ec2:')));
-  const answers = actions.map(async (action) => [action, await dryRun(ec2, action.slice(4))] as const);
+  const results = actions.map(async (action) => [action, await dryRun(ec2, action.slice(4))] as const);
   return new Map(
-    (await Promise.all(answers)).flatMap(([action, allowed]) =>
+    (await Promise.all(results)).flatMap(([action, allowed]) =>
       allowed === undefined ? [] : [[action, allowed]],
     ),
   );
 }
 
-/** Sessions are simulated as their role, whose path their own ARN does not say. */
+/** Resolves an assumed-role ARN to its role's ARN. This needs IAM, because a session ARN omits the role's path. */
 async function principalOf({ iam }: AwsClients, arn: string): Promise<string> {
   const [, RoleName] = /:assumed-role\/([^/]+)\//.exec(arn) ?? [];
   if (RoleName === undefined) return arn;
@@ -130,7 +135,7 @@ async function principalOf({ iam }: AwsClients, arn: string): Promise<string> {
   return Role?.Arn ?? arn;
 }
 
-/** One request for each resource of a statement, one after another, because IAM throttles early. */
+/** Sends one request per resource of each statement, sequentially, because IAM has low rate limits. */
 async function simulateAll(
   aws: AwsClients,
   place: PolicyPlace,
@@ -152,7 +157,7 @@ async function simulateAll(
   return refused;
 }
 
-/** Actions of a statement that are not allowed where all that it asks for holds. */
+/** Returns the statement's actions that are denied even when its conditions are met. */
 async function simulate(
   { iam }: AwsClients,
   region: string,
@@ -176,22 +181,22 @@ async function simulate(
     ActionNames: [...Action],
     ResourceArns: [...Resource],
     MaxItems: 1_000,
-    // IAM does not know where it is asked about.
+    // IAM is global, so the simulator does not know the region.
     ContextEntries: [entry('aws:RequestedRegion', region), ...conditions],
   });
   const { EvaluationResults = [] } = await iam.send(command);
   return EvaluationResults.filter(
     ({ EvalDecision, OrganizationsDecisionDetail: organization }) =>
-      // Policies of organizations are simulated without their conditions, and so forbid what they allow.
+      // The simulator ignores the conditions of service control policies, so their denials are unreliable.
       EvalDecision !== 'allowed' && organization?.AllowedByOrganizations !== false,
   ).map(({ EvalActionName = '' }) => EvalActionName);
 }
 
-// A request to EC2 that is checked and not done.
+// EC2 dry runs.
 
 const id = (prefix: string): string => `${prefix}-00000000000000000`;
 
-/** What calls ask for, each taking what it knows. Nothing of it is there, so that nothing could happen to it. */
+/** Parameters for all dry runs; each command takes the ones it knows. The ids do not exist, so nothing can be harmed. */
 const INPUT = {
   VpcId: id('vpc'),
   SubnetId: id('subnet'),
@@ -217,10 +222,10 @@ const INPUT = {
 };
 
 /**
- * Whether whoever asks may do something.
+ * Checks whether the caller may perform an EC2 action.
  *
- * @param action as EC2 names it: `CreateVpc`
- * @returns nothing where EC2 cannot tell: it has no dry run of this, or looked at what is named first
+ * @param action the EC2 action name, e.g. `CreateVpc`
+ * @returns undefined if inconclusive: the action has no dry run, or EC2 validated the parameters first
  */
 async function dryRun(ec2: AwsClients['ec2'], action: string): Promise<boolean | undefined> {
   const commands = loadEc2() as unknown as Readonly<Record<string, DryCommand | undefined>>;
@@ -231,7 +236,7 @@ async function dryRun(ec2: AwsClients['ec2'], action: string): Promise<boolean |
   command.middlewareStack.add(onlyDry, { step: 'build', name: 'onlyDry' });
   try {
     await ec2.send(command as never);
-    // Whatever was asked, it was done: no change is sent that says nothing of being dry.
+    // The call succeeded, so it is allowed. The middleware ensures that only dry runs are sent.
     return true;
   } catch (error) {
     const { name } = error as Error;
@@ -252,21 +257,21 @@ interface DryCommand {
 
 const NOT_DRY = 'NotDry';
 
-/** Lets no request pass that would be done: a few calls know no dry run, and the SDK leaves out what a call does not know. */
+/** Blocks requests that are not dry runs. A few actions have no `DryRun` parameter, and the SDK silently drops it. */
 const onlyDry =
   <Args extends { readonly request: unknown }, Result>(next: (args: Args) => Promise<Result>) =>
   (args: Args): Promise<Result> => {
     const { body } = args.request as { readonly body?: unknown };
     if (String(body).includes('DryRun=true')) return next(args);
-    throw Object.assign(new Error('It would be done'), { name: NOT_DRY });
+    throw Object.assign(new Error('The request is not a dry run'), { name: NOT_DRY });
   };
 
-// IAM's simulator denies an action on a resource that is not of a type that the action takes, so it needs concrete ARNs.
+// Example ARNs for IAM's simulator, which denies an action on a resource of a type that the action does not accept.
 
 const NAME = 'doctor';
 const BALANCER = `${BALANCER_PREFIX}${NAME}/0`;
 
-/** The last part of an ARN of the action's type. The first match wins. */
+/** The resource part of an example ARN for each action. The first match wins. */
 const EXAMPLES: readonly (readonly [actions: RegExp, resource: string])[] = [
   [/^ec2:.*NatGateway/, 'natgateway/nat-0'],
   [/^ec2:.*InternetGateway/, 'internet-gateway/igw-0'],
@@ -287,7 +292,7 @@ const EXAMPLES: readonly (readonly [actions: RegExp, resource: string])[] = [
   [/^elasticloadbalancing:/, `loadbalancer/net/${BALANCER}`],
 ];
 
-/** Where a statement lists a pattern for each type, the type that an action takes. */
+/** The resource type that each action accepts, for statements that list one pattern per type. */
 const TYPES: readonly (readonly [actions: RegExp, type: string])[] = [
   [/^iam:.*InstanceProfile/, ':instance-profile/'],
   [/^iam:/, ':role/'],

@@ -1,4 +1,4 @@
-/** What `doctor` cannot check with the credentials that it has is reported as skipped, never as good. */
+/** A check that `doctor` cannot run with its credentials is reported as skipped, never as passed. */
 
 export type Skip = (reason: string) => void;
 

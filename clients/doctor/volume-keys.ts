@@ -1,4 +1,4 @@
-/** Whether EC2 can encrypt volumes with the keys that a zone would use. With an unusable key, machines end right after launch. */
+/** Checks that EC2 can use a zone's KMS keys for volumes. With an unusable key, instances terminate after launch. */
 import { z } from 'zod';
 import { loadEc2, loadKms, type AwsClients } from '../../connections/aws.ts';
 import type { InputIssue } from '../../domain/errors.ts';
@@ -57,7 +57,7 @@ function keysOf({
   ];
 }
 
-/** @returns what was expected of the key; undefined if it can be used */
+/** @returns the requirement that the key fails, or undefined if it is usable */
 async function whyUnusable(
   { kms }: AwsClients,
   KeyId: string,

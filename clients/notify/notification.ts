@@ -1,4 +1,4 @@
-/** What people are told of, and the document that says it. */
+/** The notification events, and the JSON payload that receivers get. */
 import type { Question } from '../../domain/explain.ts';
 import type { OperationSummary } from '../operations/operations.ts';
 import type { OperationFailure } from '../operations/outcome.ts';
@@ -8,24 +8,24 @@ export const EVENTS = ['blocked', 'question', 'failed', 'done', 'no-worker'] as 
 export type Event = (typeof EVENTS)[number];
 
 export interface Notification {
-  /** The same whenever this is sent again. */
+  /** Stays the same when the notification is redelivered. */
   readonly id: string;
   /**
-   * `blocked`: it waits for longer than it should; `question`: a person has to decide; `failed`, `done`: how it ended;
-   * `no-worker`: nobody takes up what comes to a queue; `test`: somebody tries whether this arrives.
+   * `blocked`: an operation has waited too long; `question`: it needs a decision; `failed`, `done`: it has ended;
+   * `no-worker`: no Temporal worker polls a task queue; `test`: a test notification.
    */
   readonly event: Event | 'test';
-  /** When it was seen. */
+  /** When the event was detected. */
   readonly at: string;
   readonly environment: string;
-  /** All of it in a sentence. */
+  /** One-sentence summary. */
   readonly text: string;
   readonly zone?: string;
   readonly operation?: Omit<OperationSummary, 'said'>;
-  /** The operation in the Temporal UI. */
+  /** URL of the operation in the Temporal UI. */
   readonly link?: string;
   readonly question?: Question;
-  /** Why it has failed. */
+  /** Why the operation failed. */
   readonly error?: OperationFailure;
   readonly queue?: Omit<NeededQueue, 'zone'>;
 }

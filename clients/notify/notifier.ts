@@ -1,4 +1,4 @@
-/** Looks at an environment again and again, and tells what is new. */
+/** Polls an environment's operations and task queues, and sends a notification for each new event. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AwsClients } from '../../connections/aws.ts';
@@ -28,11 +28,11 @@ import {
 import { send } from './send.ts';
 import type { Receiver } from './settings.ts';
 
-const EVERY_MS = 5_000;
-/** No environment has more at once. */
-const MOST = 10_000;
-/** A sentence is read on a telephone. */
-const TEXT = 500;
+const POLL_MS = 5_000;
+/** More operations than any environment has at once. */
+const MAX_OPERATIONS = 10_000;
+/** Keeps the text short enough to read on a phone. */
+const MAX_TEXT_LENGTH = 500;
 
 export interface NotifierOptions {
   readonly session: Session;
@@ -50,45 +50,49 @@ export class Notifier {
     this.#options = options;
   }
 
-  /** Returns once it is told to end and nothing is under way. */
+  /** Polls until `signal` is aborted, and returns after the current poll has finished. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.look().catch((error: unknown) => this.#options.log(`cannot look: ${reasonOf(error)}`));
-      await sleep(EVERY_MS, undefined, { signal }).catch(() => undefined);
+      await this.look().catch((error: unknown) =>
+        this.#options.log(`cannot poll for events: ${reasonOf(error)}`),
+      );
+      await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 
-  /** One look: notes what is new, and tells whoever is due. */
+  /** Polls once: records new events in the outbox and sends the deliveries that are due. */
   async look(now = Date.now()): Promise<void> {
     const { aws, receivers } = this.#options;
-    const seen = await this.#read();
+    const stored = await this.#read();
     const at = new Date(now).toISOString();
-    const outbox = seen?.outbox ?? { began: at, lookedAt: at, events: {} };
+    const outbox = stored?.outbox ?? { began: at, lookedAt: at, events: {} };
     const before = JSON.stringify(outbox.events);
-    const happenings = await this.#happenings(outbox, now);
-    forget(outbox, new Set(happenings.map(({ key }) => key)), receivers, now);
-    const fresh = happenings.filter(({ key }) => outbox.events[key] === undefined);
+    const currentEvents = await this.#detectEvents(outbox, now);
+    forget(outbox, new Set(currentEvents.map(({ key }) => key)), receivers, now);
+    const fresh = currentEvents.filter(({ key }) => outbox.events[key] === undefined);
     for (const one of fresh) note(outbox, one.key, await this.#notificationOf(one, at), receivers);
-    const letters = take(outbox, receivers, now);
-    if (seen !== undefined && JSON.stringify(outbox.events) === before) return;
+    const deliveries = take(outbox, receivers, now);
+    if (stored !== undefined && JSON.stringify(outbox.events) === before) return;
     const text = JSON.stringify({ format: 1, ...outbox, lookedAt: at });
-    // Where another process was quicker, it tells what there is to tell.
-    if (!(await writeOver(aws, this.#place, text, seen?.etag))) return;
-    const settled = await Promise.all(letters.map(async (one) => ((await this.#tell(one)) ? [one] : [])));
-    await this.#settle(settled.flat());
+    // If another notifier wrote the outbox first, that process sends the notifications.
+    if (!(await writeOver(aws, this.#outboxLocation, text, stored?.etag))) return;
+    const settled = await Promise.all(
+      deliveries.map(async (one) => ((await this.#deliver(one)) ? [one] : [])),
+    );
+    await this.#markDelivered(settled.flat());
   }
 
-  async #happenings({ began, lookedAt }: Outbox, now: number): Promise<Happening[]> {
+  async #detectEvents({ began, lookedAt }: Outbox, now: number): Promise<Happening[]> {
     const since = new Date(Date.parse(lookedAt) - LATE_MS);
-    const operations = await listOperations(this.#options.session.client, { since, limit: MOST });
+    const operations = await listOperations(this.#options.session.client, { since, limit: MAX_OPERATIONS });
     if (now - this.#queuesAt >= MINUTE) {
       this.#queuesAt = now;
       this.#queues = await this.#unserved().catch((error: unknown) => {
-        this.#options.log(`cannot look at queues: ${reasonOf(error)}`);
+        this.#options.log(`cannot check the task queues: ${reasonOf(error)}`);
         return this.#queues;
       });
     }
-    return [...operations.flatMap((one) => ofOperation(one, began) ?? []), ...this.#queues];
+    return [...operations.flatMap((one) => operationEvent(one, began) ?? []), ...this.#queues];
   }
 
   async #unserved(): Promise<Happening[]> {
@@ -97,12 +101,12 @@ export class Notifier {
       this.#options.log(message),
     );
     const zones = manifests.filter(({ state }) => state === 'active').map(({ zone }) => zone);
-    return (await lookAtQueues(session.client, zones)).flatMap((one) => ofQueue(one) ?? []);
+    return (await lookAtQueues(session.client, zones)).flatMap((one) => queueEvent(one) ?? []);
   }
 
-  async #notificationOf({ key: _key, ...happening }: Happening, at: string): Promise<Notification> {
+  async #notificationOf({ key: _key, ...detected }: Happening, at: string): Promise<Notification> {
     const { client, context } = this.#options.session;
-    const { event, operation, text } = happening;
+    const { event, operation, text } = detected;
     const link = operation && uiLink(context, operation);
     const error =
       event === 'failed' && operation
@@ -112,68 +116,75 @@ export class Notifier {
       id: randomUUID(),
       at,
       environment: context.environment.name,
-      ...happening,
-      text: cut(error === undefined ? text : `${text}: ${error.message}`, TEXT),
+      ...detected,
+      text: cut(error === undefined ? text : `${text}: ${error.message}`, MAX_TEXT_LENGTH),
       ...(link === undefined ? {} : { link }),
       ...(error === undefined ? {} : { error }),
     };
   }
 
-  /** @returns true when nobody need try it again */
-  async #tell({ receiver, notification, attempts }: Letter): Promise<boolean> {
+  /** @returns true if no retry is needed: the delivery succeeded or was the last attempt */
+  async #deliver({ receiver, notification, attempts }: Letter): Promise<boolean> {
     const { log } = this.#options;
     try {
       await send(receiver, notification);
-      log(`told "${receiver.name}": ${notification.text}`);
+      log(`notified "${receiver.name}": ${notification.text}`);
       return true;
     } catch (error) {
       const isLast = attempts >= MOST_ATTEMPTS;
-      const then = isLast ? 'given up' : 'will be tried again';
-      log(`cannot tell "${receiver.name}": ${reasonOf(error)}; ${then}: ${notification.text}`);
+      const then = isLast ? 'giving up' : 'will retry';
+      log(`cannot notify "${receiver.name}": ${reasonOf(error)}; ${then}: ${notification.text}`);
       return isLast;
     }
   }
 
-  async #settle(letters: readonly Letter[]): Promise<void> {
-    while (letters.length > 0) {
-      const seen = await this.#read();
-      if (seen === undefined) return;
-      for (const { key, receiver } of letters) delete seen.outbox.events[key]?.to[receiver.name];
-      if (await writeOver(this.#options.aws, this.#place, JSON.stringify(seen.outbox), seen.etag)) return;
+  async #markDelivered(deliveries: readonly Letter[]): Promise<void> {
+    while (deliveries.length > 0) {
+      const stored = await this.#read();
+      if (stored === undefined) return;
+      for (const { key, receiver } of deliveries) delete stored.outbox.events[key]?.to[receiver.name];
+      if (
+        await writeOver(this.#options.aws, this.#outboxLocation, JSON.stringify(stored.outbox), stored.etag)
+      )
+        return;
     }
   }
 
   async #read(): Promise<{ readonly outbox: Outbox; readonly etag: string } | undefined> {
-    const { bucket, key } = this.#place;
-    const seen = await readSeen(this.#options.aws, bucket, key);
-    return seen && { outbox: readStored(outboxSchema, seen.text, `"${bucket}/${key}"`), etag: seen.etag };
+    const { bucket, key } = this.#outboxLocation;
+    const stored = await readSeen(this.#options.aws, bucket, key);
+    return (
+      stored && { outbox: readStored(outboxSchema, stored.text, `"${bucket}/${key}"`), etag: stored.etag }
+    );
   }
 
-  get #place() {
+  get #outboxLocation() {
     return { bucket: this.#options.session.context.store.bucket, key: OUTBOX };
   }
 }
 
-// What there is to tell, derived from what Temporal lists: nothing here remembers anything.
-
+/** An event derived from Temporal's current state. The outbox tracks whether it has been reported. */
 export interface Happening extends Pick<Notification, 'text' | 'zone' | 'question' | 'operation' | 'queue'> {
-  /** Tells it from all others, as long as it lasts. */
+  /** Identifies the event for as long as it lasts. */
   readonly key: string;
   readonly event: Event;
 }
 
-/** Who aborts or cancels one knows it. */
+/** Excludes aborted and cancelled operations, because a user ended those deliberately. */
 const FAILED: readonly string[] = ['failed', 'terminated', 'timed out'];
 
 /**
- * What is to be told of an operation.
+ * Derives an operation's current event, if it has one.
  *
- * @param began when notifications did: what had ended before is no news
+ * @param began when notifications were first enabled; operations that ended earlier are ignored
  */
-function ofOperation({ said, ...operation }: OperationSummary, began: string): Happening | undefined {
+function operationEvent(
+  { said: reported, ...operation }: OperationSummary,
+  began: string,
+): Happening | undefined {
   const { operation: id, zone, state, endedAt } = operation;
   const name = zone === undefined ? operation.type : `${operation.type} of ${zone}`;
-  const happening = (key: string, event: Event, what: string): Happening => ({
+  const detected = (key: string, event: Event, what: string): Happening => ({
     key: `${id} ${key}`,
     event,
     text: `${name} ${what}`,
@@ -182,19 +193,19 @@ function ofOperation({ said, ...operation }: OperationSummary, began: string): H
   });
   if (endedAt !== undefined) {
     if (endedAt < began) return undefined;
-    if (state === 'done') return happening('ended', 'done', 'is done');
-    return FAILED.includes(state) ? happening('ended', 'failed', `has ended: ${state}`) : undefined;
+    if (state === 'done') return detected('ended', 'done', 'is done');
+    return FAILED.includes(state) ? detected('ended', 'failed', `has ended: ${state}`) : undefined;
   }
-  const { question } = said ?? {};
+  const { question } = reported ?? {};
   if (question) {
-    return { ...happening(`asked ${question.askedAt}`, 'question', `asks: ${question.text}`), question };
+    return { ...detected(`asked ${question.askedAt}`, 'question', `asks: ${question.text}`), question };
   }
-  // Its own words: the state that Temporal lists may still be that of a question which was answered just now.
-  if (said?.state !== 'blocked') return undefined;
-  return happening('blocked', 'blocked', `is stuck: ${said.headline}`);
+  // Use the operation's own status: the state in Temporal's list may still reflect a question that was just answered.
+  if (reported?.state !== 'blocked') return undefined;
+  return detected('blocked', 'blocked', `is stuck: ${reported.headline}`);
 }
 
-function ofQueue({ polled, zone, ...queue }: QueueSeen): Happening | undefined {
+function queueEvent({ polled, zone, ...queue }: QueueSeen): Happening | undefined {
   if (polled) return undefined;
   const name = [
     `"${queue.queue}"`,
@@ -204,7 +215,7 @@ function ofQueue({ polled, zone, ...queue }: QueueSeen): Happening | undefined {
     key: `no worker ${name}`,
     event: 'no-worker',
     queue,
-    text: `No worker takes up what comes to ${name}`,
+    text: `No Temporal worker is polling task queue ${name}`,
     ...(zone === undefined ? {} : { zone }),
   };
 }

@@ -1,6 +1,6 @@
 /**
- * What was noticed and who has yet to hear of it: one document in the zone store, so that a restart neither repeats nor loses
- * anything.
+ * The outbox: detected events and their pending deliveries. It is one document in the zone store, so that a restart
+ * neither repeats nor loses notifications.
  */
 import { z } from 'zod';
 import { MINUTE } from '../../domain/durations.ts';
@@ -11,23 +11,23 @@ import { ownValue } from '../../domain/own-value.ts';
 
 export const OUTBOX = 'notifications/outbox.json';
 
-/** Temporal may list an ending so much later than it happened; and what comes back within that time is no news. */
+/** How late Temporal may list an ended operation. An event that recurs within this time is also not reported again. */
 export const LATE_MS = 5 * MINUTE;
-const LONGEST_REST_MS = 10 * MINUTE;
-/** About a day. */
+const MAX_BACKOFF_MS = 10 * MINUTE;
+/** About a day of retries. */
 export const MOST_ATTEMPTS = 150;
 
-const noticed = z.object({
+const outboxEntrySchema = z.object({
   notification: z.custom<Notification>((one) => typeof one === 'object' && one !== null),
-  /** By receiver: those who have not said yet that they have it, and when they are tried again. */
+  /** Pending deliveries by receiver name, with the time of the next attempt. */
   to: z.record(z.string(), z.object({ attempts: z.number(), next: z.number() })),
 });
 export const outboxSchema = z.object({
   format: z.literal(1).optional(),
-  /** When notifications began: what had ended before is no news. */
+  /** When notifications were first enabled. Operations that ended earlier are ignored. */
   began: z.string(),
   lookedAt: z.string(),
-  events: z.record(z.string(), noticed),
+  events: z.record(z.string(), outboxEntrySchema),
 });
 export type Outbox = z.output<typeof outboxSchema>;
 
@@ -39,29 +39,29 @@ export interface Letter {
   readonly attempts: number;
 }
 
-/** Forgets what is over, but for endings that somebody has yet to hear of. */
+/** Removes events that are over, except `done` and `failed` events that still have pending deliveries. */
 export function forget(
   { events }: Outbox,
-  lasting: ReadonlySet<string>,
+  activeKeys: ReadonlySet<string>,
   receivers: readonly Receiver[],
   now: number,
 ): void {
   for (const [key, { notification, to }] of Object.entries(events)) {
     for (const name of Object.keys(to)) if (!receivers.some((one) => one.name === name)) delete to[name];
     const { event, at } = notification;
-    const isOwed = (event === 'done' || event === 'failed') && Object.keys(to).length > 0;
-    if (!lasting.has(key) && !isOwed && Date.parse(at) < now - LATE_MS) delete events[key];
+    const isUndelivered = (event === 'done' || event === 'failed') && Object.keys(to).length > 0;
+    if (!activeKeys.has(key) && !isUndelivered && Date.parse(at) < now - LATE_MS) delete events[key];
   }
 }
 
-/** Notes what is new for those who want to hear it. */
+/** Adds an event, with a pending delivery for each receiver that subscribes to it. */
 export function note(
   { events }: Outbox,
   key: string,
   notification: Notification,
   receivers: readonly Receiver[],
 ) {
-  const wanted = receivers.filter((one) => wants(one, notification));
+  const wanted = receivers.filter((one) => subscribesTo(one, notification));
   events[key] = {
     notification,
     to: Object.fromEntries(wanted.map(({ name }) => [name, { attempts: 0, next: 0 }])),
@@ -69,8 +69,8 @@ export function note(
 }
 
 /**
- * What is to be sent now. It counts as tried from here on: whoever reads the outbox meanwhile leaves it alone until it could
- * be tried again.
+ * Returns the deliveries that are due and counts them as attempted, so that other notifiers skip them until their next
+ * retry time.
  */
 export function take({ events }: Outbox, receivers: readonly Receiver[], now: number): Letter[] {
   const awake = receivers.filter((one) => !isQuiet(one, now));
@@ -79,15 +79,18 @@ export function take({ events }: Outbox, receivers: readonly Receiver[], now: nu
       const tried = ownValue(to, receiver.name);
       if (tried === undefined || tried.next > now) return [];
       const attempts = tried.attempts + 1;
-      const rest = Math.min(1.5 * PATIENCE_MS * 2 ** tried.attempts, LONGEST_REST_MS);
-      to[receiver.name] = { attempts, next: now + rest };
+      const backoffMs = Math.min(1.5 * PATIENCE_MS * 2 ** tried.attempts, MAX_BACKOFF_MS);
+      to[receiver.name] = { attempts, next: now + backoffMs };
       return [{ key, receiver, notification, attempts }];
     }),
   );
 }
 
-/** Of what a schedule started nobody wants to hear each hour that it went well. */
-function wants({ events, zones, types }: Receiver, { event, zone = '', operation }: Notification): boolean {
+/** Applies a receiver's filters. Successful scheduled operations are never reported, because they are routine. */
+function subscribesTo(
+  { events, zones, types }: Receiver,
+  { event, zone = '', operation }: Notification,
+): boolean {
   if (event === 'test' || !events.includes(event)) return false;
   if (event === 'done' && operation?.actor?.startsWith('schedule:') === true) return false;
   return (zones?.includes(zone) ?? true) && (types?.includes(operation?.type ?? '') ?? true);

@@ -3,7 +3,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { send } from './send.ts';
 import type { Receiver } from './settings.ts';
 
-/** Tells each receiver once that this is a test; says why one has not heard it. */
+/** Sends one test notification to each receiver, and returns the error of each failed delivery. */
 export const sendTest = (
   receivers: readonly Receiver[],
   environment: string,
@@ -11,8 +11,11 @@ export const sendTest = (
   Promise.all(
     receivers.map(async (receiver) => {
       const { name } = receiver;
-      const said = { event: 'test', text: `A test of "${name}": nothing has happened` } as const;
-      const notification = { id: randomUUID(), at: new Date().toISOString(), environment, ...said };
+      const content = {
+        event: 'test',
+        text: `Test notification for "${name}": no action is needed`,
+      } as const;
+      const notification = { id: randomUUID(), at: new Date().toISOString(), environment, ...content };
       return send(receiver, notification).then(
         () => ({ name }),
         (error: unknown) => ({ name, error: reasonOf(error) }),

@@ -1,4 +1,4 @@
-/** Tells one receiver: a webhook signed as https://www.standardwebhooks.com has it, Slack, or a command. */
+/** Delivers a notification to a webhook (signed per https://www.standardwebhooks.com), to Slack, or to a command. */
 import { execFile, type ExecFileException } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -8,39 +8,39 @@ import { printableMessage } from '../../domain/text/printable.ts';
 import type { Notification } from './notification.ts';
 import type { Receiver } from './settings.ts';
 
-/** Whoever takes longer has not heard it. */
+/** A delivery that takes longer counts as failed. */
 export const PATIENCE_MS = 10_000;
 
 const run = promisify(execFile);
 
-/** Returns once the receiver has said that it has it; throws what it said otherwise. */
+/** Resolves once the receiver has acknowledged the notification, and rejects otherwise. */
 export async function send(receiver: Receiver, notification: Notification): Promise<void> {
   const { webhook, key, slackUrl, command } = receiver;
   if (slackUrl !== undefined)
-    return post(slackUrl, JSON.stringify({ text: inSlack(notification), ...UNPARSED }));
+    return post(slackUrl, JSON.stringify({ text: slackText(notification), ...UNPARSED }));
   const body = JSON.stringify({ format: 'notification/1', ...notification });
   if (webhook !== undefined && key !== undefined)
     return post(webhook.url, body, signedHeaders(key, notification.id, body));
   const [program = '', ...args] = command ?? [];
   const running = run(program, args, { timeout: PATIENCE_MS, killSignal: 'SIGKILL' });
-  // It need not read what it is told.
+  // Ignore EPIPE: the command need not read its stdin.
   running.child.stdin?.on('error', () => undefined).end(body);
   await running.catch((error: ExecFileException) => {
-    // Of a program that could not be started.
+    // A string code means that the program could not be started.
     if (typeof error.code === 'string') throw error;
     const ended = error.killed
-      ? `it took longer than ${PATIENCE_MS / 1_000} s`
-      : `it ended with ${error.code ?? error.signal}`;
-    // Its own message has the arguments, in which there may be a token.
+      ? `the command took longer than ${PATIENCE_MS / 1_000} s`
+      : `the command exited with ${error.code ?? error.signal}`;
+    // Do not reuse the error's message: it includes the arguments, which may contain a token.
     throw new Error([ended, error.stderr?.trim()].filter(Boolean).join(': '));
   });
 }
 
-/** What happened where, then the operation by the name that commands take, and where to look at it. */
-function inSlack({ environment, text, operation, link: url }: Notification): string {
-  const said = `*${escapedLine(environment)}*: ${escaped(printableMessage(text))}`;
-  if (operation === undefined) return said;
-  return `${said}\n${inline(operation.id)}${url === undefined ? '' : ` · ${link(url, 'Temporal UI')}`}`;
+/** Formats a notification for Slack: the environment and summary, then the operation id and its link. */
+function slackText({ environment, text, operation, link: url }: Notification): string {
+  const summary = `*${escapedLine(environment)}*: ${escaped(printableMessage(text))}`;
+  if (operation === undefined) return summary;
+  return `${summary}\n${inline(operation.id)}${url === undefined ? '' : ` · ${link(url, 'Temporal UI')}`}`;
 }
 
 async function post(
@@ -56,7 +56,7 @@ async function post(
     signal: AbortSignal.timeout(PATIENCE_MS),
   });
   await response.body?.cancel();
-  if (!response.ok) throw new Error(`it answered ${response.status}`);
+  if (!response.ok) throw new Error(`the server responded with HTTP ${response.status}`);
 }
 
 function signedHeaders(key: Buffer, id: string, body: string): Record<string, string> {
@@ -68,6 +68,6 @@ function signedHeaders(key: Buffer, id: string, body: string): Record<string, st
   };
 }
 
-/** @param seconds since the epoch */
+/** @param seconds Unix timestamp */
 export const signature = (key: Buffer, id: string, seconds: number, body: string): string =>
   `v1,${createHmac('sha256', key).update(`${id}.${seconds}.${body}`).digest('base64')}`;

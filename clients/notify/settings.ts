@@ -1,4 +1,4 @@
-/** Who is told of what, and when not: the file of `zonewright notify`. */
+/** The config file of `zonewright notify`: receivers, their event filters and their quiet hours. */
 import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
 import { operations } from '../../domain/operations.ts';
@@ -18,9 +18,9 @@ const quietHours = z
       .string()
       .refine(isTimeZone, 'a time zone, e.g. "Europe/Berlin"')
       .default('UTC')
-      .meta({ description: 'Whose clock it is.' }),
+      .meta({ description: 'IANA time zone of "from" and "to".' }),
   })
-  .refine(({ from, to }) => from !== to, { path: ['to'], error: 'another time than "from"' });
+  .refine(({ from, to }) => from !== to, { path: ['to'], error: 'a time different from "from"' });
 
 const url = z
   .url({ protocol: /^https?$/, error: 'a URL, e.g. "https://example.com/zonewright"' })
@@ -28,8 +28,14 @@ const url = z
 
 const variable = z
   .string()
-  .regex(/^[A-Z][A-Z0-9_]*$/, 'the name of a variable, e.g. "ON_CALL_SECRET"; never the secret')
-  .meta({ description: 'The variable that holds the secret; with _FILE after it, one that names its file.' });
+  .regex(
+    /^[A-Z][A-Z0-9_]*$/,
+    'the name of an environment variable, e.g. "ON_CALL_SECRET", not the secret itself',
+  )
+  .meta({
+    description:
+      'Name of the environment variable that holds the secret. Alternatively, set <name>_FILE to the path of a file that holds it.',
+  });
 
 const receiver = z
   .strictObject({
@@ -37,7 +43,7 @@ const receiver = z
     slack: z
       .strictObject({ secret: variable })
       .exactOptional()
-      .meta({ description: 'An incoming webhook of Slack, whose URL is the secret.' }),
+      .meta({ description: 'A Slack incoming webhook. The secret is its URL.' }),
     command: z
       .array(z.string().min(1))
       .min(1)
@@ -47,15 +53,20 @@ const receiver = z
       .array(z.enum(EVENTS))
       .min(1)
       .default(EVENTS.filter((event) => event !== 'done'))
-      .meta({ description: 'All but "done" where none are named.' }),
-    zones: z.array(zoneNameSchema).min(1).exactOptional().meta({ description: 'Of these only.' }),
+      .meta({ description: 'Events to send. Default: all except "done".' }),
+    zones: z
+      .array(zoneNameSchema)
+      .min(1)
+      .exactOptional()
+      .meta({ description: 'Send only events of these zones.' }),
     types: z
       .array(z.enum(Object.keys(operations)))
       .min(1)
       .exactOptional()
-      .meta({ description: 'Of operations of these types only.' }),
+      .meta({ description: 'Send only events of these operation types.' }),
     quietHours: quietHours.exactOptional().meta({
-      description: 'What comes up then is told afterwards, unless it is over by that time.',
+      description:
+        'Daily period in which notifications are held. They are sent afterwards, unless the condition has cleared.',
     }),
   })
   .refine(({ webhook, slack, command }) => [webhook, slack, command].filter(Boolean).length === 1, {
@@ -68,7 +79,7 @@ export const notifySchema = z.strictObject({
     .refine((all) => Object.keys(all).length > 0, 'at least one receiver'),
 });
 
-/** `key` signs what a webhook is sent; `slackUrl` is where Slack hears it, and a secret. */
+/** A configured receiver with its secret: `key` signs webhook requests; `slackUrl` is the Slack webhook URL. */
 export type Receiver = z.output<typeof receiver> & {
   readonly name: string;
   readonly key?: Buffer;
@@ -76,8 +87,8 @@ export type Receiver = z.output<typeof receiver> & {
 };
 
 /**
- * @throws {InvalidInput} naming path, value and what is expected; of a secret its variable only
- * @throws {ClientError} when a variable names a file that does not exist
+ * @throws {InvalidInput} if the file or a secret is invalid; the error names a secret's variable, never its value
+ * @throws {ClientError} if a `_FILE` variable names a file that does not exist
  */
 export async function readReceivers(path: string, env: Environment = process.env): Promise<Receiver[]> {
   const file = parse(
@@ -86,9 +97,9 @@ export async function readReceivers(path: string, env: Environment = process.env
     path,
   );
   return Object.entries(file.receivers).map(([name, one]) => {
-    const refusal = (way: 'webhook' | 'slack', value: string, what: string) => {
-      const expected = `a variable, set to ${what}`;
-      return new InvalidInput(path, [{ path: `receivers.${name}.${way}.secret`, value, expected }]);
+    const refusal = (transport: 'webhook' | 'slack', value: string, what: string) => {
+      const expected = `an environment variable set to ${what}`;
+      return new InvalidInput(path, [{ path: `receivers.${name}.${transport}.secret`, value, expected }]);
     };
     if (one.webhook) {
       const key = keyOf(secret(env, one.webhook.secret));
@@ -99,13 +110,13 @@ export async function readReceivers(path: string, env: Environment = process.env
     if (one.slack) {
       const { data: slackUrl } = url.safeParse(secret(env, one.slack.secret));
       if (slackUrl) return { ...one, name, slackUrl };
-      throw refusal('slack', one.slack.secret, 'the URL of an incoming webhook of Slack');
+      throw refusal('slack', one.slack.secret, 'the URL of a Slack incoming webhook');
     }
     return { ...one, name };
   });
 }
 
-/** Of a secret as Standard Webhooks writes it. */
+/** Decodes a secret in the Standard Webhooks format. */
 function keyOf(text = ''): Buffer | undefined {
   const [, encoded = ''] = /^whsec_([A-Za-z0-9+/]+={0,2})$/.exec(text) ?? [];
   const key = Buffer.from(encoded, 'base64');

@@ -9,9 +9,9 @@ import { operationRequest, type OperationRequest, type ResultOf } from './reques
 import type { Sources } from './sources.ts';
 
 /**
- * The adoption of a zone by a Temporal that knows nothing of it.
+ * Plans the adoption of an existing zone by a Temporal namespace that has no state for it.
  *
- * @throws {ClientError} when there is no such zone, or it is destroyed
+ * @throws {ClientError} if the zone does not exist or is destroyed
  */
 export async function prepareAdoptZone(
   { context, temporal }: Sources,
@@ -25,7 +25,7 @@ export async function prepareAdoptZone(
   return operationRequest({
     type: 'AdoptZone',
     id: `adopt-${zone}`,
-    question: `Adopt ${domain}? What was at work there before changes nothing any more.`,
+    question: `Adopt ${domain}? Operations that were running on it can no longer change it.`,
     plan: planText(found),
     document: { ...found },
     hash: found.hash,
@@ -37,21 +37,21 @@ export async function prepareAdoptZone(
 function planText(found: AdoptionPlan): string {
   const { zone, state, parts, lost, halfMade, missing, strays, removes, watch, schedules, hash } = found;
   return [
-    `adopting ${zone}, which is ${state} and has ${parts} parts; plan ${hash.slice(0, 12)}`,
-    ...odd('was at work, and changes nothing any more', lost),
-    ...odd('half made', halfMade),
-    ...odd('in the manifest, and gone', missing),
+    `adopting ${zone}, which is ${state} and has ${parts} resources; plan ${hash.slice(0, 12)}`,
+    ...findingsTable('interrupted operation (can no longer change the zone)', lost),
+    ...findingsTable('partly created', halfMade),
+    ...findingsTable('in the manifest but missing in AWS', missing),
     ...straysText(strays, removes),
-    watch === null ? 'nobody watched it' : `watched again: ${rulesText(watch)}`,
+    watch === null ? 'the zone was not watched' : `watch to restore: ${rulesText(watch)}`,
     ...schedules.map(
       ({ id, type, everyMs, paused }) =>
-        `scheduled again: ${id} (${type} every ${duration(everyMs)}${paused ? ', paused' : ''})`,
+        `schedule to restore: ${id} (${type} every ${duration(everyMs)}${paused ? ', paused' : ''})`,
     ),
-    ...(found.unreadable ?? []).map((error) => `not scheduled again: ${error}`),
+    ...(found.unreadable ?? []).map((error) => `schedule that cannot be restored: ${error}`),
   ].join('\n');
 }
 
-const odd = (head: string, all: readonly Odd[]): string[] =>
+const findingsTable = (head: string, all: readonly Odd[]): string[] =>
   all.length === 0
     ? []
     : [
@@ -63,16 +63,19 @@ const odd = (head: string, all: readonly Odd[]): string[] =>
 
 const straysText = (strays: AdoptionPlan['strays'], removes: boolean): string[] => {
   if (strays.length === 0) return [];
-  const head = ['in no manifest', 'id', 'made by'];
+  const head = ['not in the manifest', 'id', 'created by'];
   const rows = strays.map(({ kind, id, operation = 'unknown' }) => [kind, id, operation]);
-  return [table(head, rows), removes ? 'these are removed' : 'these stay; --remove takes them away'];
+  return [
+    table(head, rows),
+    removes ? 'these resources will be deleted' : 'these resources will be kept; use --remove to delete them',
+  ];
 };
 
 const doneText = ({ zone, epoch, watched, schedules, removed, left }: ResultOf<'AdoptZone'>): string =>
   [
     `${zone} is adopted (epoch ${epoch})`,
-    ...(watched ? ['watched'] : []),
-    ...(schedules.length > 0 ? [`schedules made again: ${schedules.join(', ')}`] : []),
+    ...(watched ? ['watch restored'] : []),
+    ...(schedules.length > 0 ? [`schedules restored: ${schedules.join(', ')}`] : []),
     ...(removed > 0 ? [`${removed} removed`] : []),
-    ...(left.length > 0 ? [`still there: ${left.join(', ')}`] : []),
+    ...(left.length > 0 ? [`not removed: ${left.join(', ')}`] : []),
   ].join('; ');

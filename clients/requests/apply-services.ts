@@ -20,60 +20,60 @@ import type { Sources } from './sources.ts';
 import { withOldApplyFields } from '../terminal/deprecated-fields.ts';
 
 export interface ApplyOptions extends RollFlags {
-  /** The only active zone without it. */
+  /** Default: the only active zone. */
   readonly zone?: string;
-  /** Also stops services that the file does not name. */
+  /** Also stop services that are not in the file. */
   readonly prune?: boolean;
-  /** Names of the services that it is about; all without it. */
+  /** Names of the services to apply. Default: all. */
   readonly only?: string[];
 }
 
-/** @throws {InvalidInput} naming what is wrong in the file, before anybody is asked anything */
+/** @throws {InvalidInput} if the file is invalid; it is validated before AWS or Temporal is contacted */
 export async function prepareApplyServices(
   sources: Sources,
   file: string,
-  wish: ApplyOptions,
+  flags: ApplyOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
   const services = await readServices(file);
-  const ground = await readZoneState(sources.context, wish.zone, 'ApplyServices');
-  refuseServiceCredentials(services, ground.recorded, file, sources.progress);
-  const known = { ...ground.recorded, ...services };
-  for (const service of wish.only ?? []) mustKnow(known, service, `${ground.zone} or "${file}"`);
-  const given = await withSecretVersions(sources.context, withRegistrations(ground, services), file);
-  const { zone, domain } = ground;
-  const named = { id: `services-${zone}`, question: `Change services of ${domain}?` };
-  return requestApply(sources, ground, given, wish, named);
+  const zoneState = await readZoneState(sources.context, flags.zone, 'ApplyServices');
+  refuseServiceCredentials(services, zoneState.recorded, file, sources.progress);
+  const known = { ...zoneState.recorded, ...services };
+  for (const service of flags.only ?? []) mustKnow(known, service, `${zoneState.zone} or "${file}"`);
+  const versioned = await withSecretVersions(sources.context, withRegistrations(zoneState, services), file);
+  const { zone, domain } = zoneState;
+  const naming = { id: `services-${zone}`, question: `Change services of ${domain}?` };
+  return requestApply(sources, zoneState, versioned, flags, naming);
 }
 
-/** Takes a service out of its zone. @throws {ClientError} when the zone has no such service */
+/** Plans the removal of a service from a zone. @throws {ClientError} if the zone has no such service */
 export async function prepareServiceRemoval(
   sources: Sources,
   name: string,
   service: string,
-  wish: RollFlags,
+  flags: RollFlags,
 ): Promise<OperationRequest<'ApplyServices'>> {
-  const ground = await readZoneState(sources.context, name, 'ApplyServices');
-  mustKnow(ground.recorded, service, ground.zone);
-  const { zone, domain } = ground;
-  const named = { id: `remove-${zone}-${service}`, question: `Remove ${service} from ${domain}?` };
-  return requestApply(sources, ground, {}, { ...wish, prune: true, only: [service] }, named);
+  const zoneState = await readZoneState(sources.context, name, 'ApplyServices');
+  mustKnow(zoneState.recorded, service, zoneState.zone);
+  const { zone, domain } = zoneState;
+  const naming = { id: `remove-${zone}-${service}`, question: `Remove ${service} from ${domain}?` };
+  return requestApply(sources, zoneState, {}, { ...flags, prune: true, only: [service] }, naming);
 }
 
 function requestApply(
   { context }: Sources,
-  ground: ZoneState,
+  zoneState: ZoneState,
   services: ServicesSpec,
-  { prune = false, only, ...wish }: ApplyOptions,
-  named: { readonly id: string; readonly question: string },
+  { prune = false, only, ...flags }: ApplyOptions,
+  naming: { readonly id: string; readonly question: string },
 ): OperationRequest<'ApplyServices'> {
-  const options = rollOptionsOf(wish);
-  const { zone, environment } = ground;
+  const options = rollOptionsOf(flags);
+  const { zone, environment } = zoneState;
   const { bucket } = context.store;
-  const plan = planApply({ ground, services, running: ground.recorded, options, prune, only });
+  const plan = planApply({ ground: zoneState, services, running: zoneState.recorded, options, prune, only });
   const gone = plan.gone.map(({ service }) => service);
   const left = prune ? [] : gone;
   const changes = changedBy(outlineOf(plan), prune);
-  const nothing = {
+  const noChangeResult = {
     zone,
     unchanged: plan.unchanged,
     left,
@@ -84,11 +84,11 @@ function requestApply(
   };
   return operationRequest({
     type: 'ApplyServices',
-    ...named,
-    plan: applyText(plan, ground),
+    ...naming,
+    plan: applyText(plan, zoneState),
     document: { plan: withOldApplyFields(plan), hash: plan.hash },
     hash: plan.hash,
-    already: changesAnything(plan) ? undefined : nothing,
+    already: changesAnything(plan) ? undefined : noChangeResult,
     input: {
       environment,
       zone,
@@ -113,10 +113,10 @@ const appliedText = ({
   left,
 }: ResultOf<'ApplyServices'>): string =>
   [
-    ...rolled.map((instances) => `${instances} serve`),
+    ...rolled.map((instances) => `${instances} serving`),
     ...stopped.map((instances) => `${instances} stopped`),
-    ...adjusted.map((service) => `${service} is as the file says`),
-    ...removed.map((service) => `${service} is gone`),
-    ...(unchanged.length > 0 ? [`as they were: ${unchanged.join(', ')}`] : []),
-    ...left.map((service) => `${service} runs, and the file does not name it; --prune stops it`),
+    ...adjusted.map((service) => `${service} now matches the file`),
+    ...removed.map((service) => `${service} removed`),
+    ...(unchanged.length > 0 ? [`unchanged: ${unchanged.join(', ')}`] : []),
+    ...left.map((service) => `${service} is running but is not in the file; use --prune to stop it`),
   ].join('\n');

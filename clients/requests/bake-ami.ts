@@ -9,16 +9,16 @@ import type { Sources } from './sources.ts';
 import { withOldBakeFields } from '../terminal/deprecated-fields.ts';
 
 export interface BakeOptions extends Builder {
-  /** Id or name of the AMI for recipes that name none; that of the context without it. */
+  /** Id or name of the source AMI, for recipes that specify none. Default: the context's `sourceImage`. */
   readonly source?: string;
-  /** Version of the Kubernetes tools, in place of the recipe's. */
+  /** Overrides the recipe's Kubernetes version. */
   readonly kubernetes?: string;
 }
 
 /**
- * Packs a recipe and says what would be baked of it, and from what.
+ * Packs a recipe, resolves its source image and plans the bake.
  *
- * @throws {InvalidInput} naming what is wrong in the recipe
+ * @throws {InvalidInput} if the recipe is invalid
  */
 export async function prepareBakeAmi(
   sources: Sources,
@@ -27,26 +27,29 @@ export async function prepareBakeAmi(
 ): Promise<OperationRequest<'BakeAmi'>> {
   if (kubernetes !== undefined) parse(supportedKubernetesVersion, kubernetes, '--kubernetes');
   const { context, tool: resolveTool, progress: onProgress } = sources;
-  const wishes = {
+  const overrides = {
     kubernetes,
     ...(source === undefined ? {} : { defaultSource: source }),
     ...(instanceType === undefined ? {} : { instanceType }),
     ...(availabilityZone === undefined ? {} : { availabilityZone }),
   };
   try {
-    return bakeRequest(sources, await requestBake(context, { folder, resolveTool, onProgress, ...wishes }));
+    return bakeRequest(
+      sources,
+      await requestBake(context, { folder, resolveTool, onProgress, ...overrides }),
+    );
   } catch (error) {
     throw asClientError(context, error);
   }
 }
 
-/** The bake of a packed recipe; the recipe is uploaded once it is started. */
+/** Builds the request to bake a packed recipe. The recipe is uploaded only when the request is started. */
 export function bakeRequest(
   { context, progress }: Pick<Sources, 'context' | 'progress'>,
   bake: BakeRequest,
 ): OperationRequest<'BakeAmi'> {
   const { content } = bake.input;
-  const there = bake.baked;
+  const existing = bake.baked;
   const id = bakeId(content);
   return operationRequest({
     type: 'BakeAmi',
@@ -56,7 +59,7 @@ export function bakeRequest(
     document: {
       bake: id,
       content: withOldBakeFields(content, bake.sourceImage.rootDevice, bake.packed.recipe.test),
-      image: there?.id ?? null,
+      image: existing?.id ?? null,
     },
     hash: id,
     input: bake.input,
@@ -76,16 +79,16 @@ export function bakeRequest(
   });
 }
 
-function planText(id: string, { input, sourceImage, baked: there }: BakeRequest): string {
+function planText(id: string, { input, sourceImage, baked: existing }: BakeRequest): string {
   const { recipe, accountId } = input.content;
   return [
     `bake      ${id}`,
     `recipe    ${recipe.name} ${recipe.digest.slice(0, 12)} (${recipe.architecture}, ${recipe.instanceType})`,
-    `source    ${sourceImage.id}: ${sourceImage.name}, of account ${sourceImage.owner}`,
-    `place     ${input.availabilityZone}, account ${accountId}`,
-    `image     ${there === undefined ? 'none yet: it would be baked' : `${there.id}, verified: nothing would be done`}`,
+    `source    ${sourceImage.id}: ${sourceImage.name}, owned by account ${sourceImage.owner}`,
+    `location  ${input.availabilityZone}, account ${accountId}`,
+    `image     ${existing === undefined ? 'none yet: it would be baked' : `${existing.id}, already verified: nothing to do`}`,
   ].join('\n');
 }
 
 const bakedText = ({ imageId, adopted }: ResultOf<'BakeAmi'>): string =>
-  `${imageId}${adopted ? ' (baked and verified before)' : ''}`;
+  `${imageId}${adopted ? ' (already baked and verified)' : ''}`;

@@ -3,7 +3,7 @@ import { activeZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 
-/** @throws {ClientError} when there is no such zone, or it is not active */
+/** @throws {ClientError} if the zone does not exist or is not active */
 export async function prepareCheckDrift(
   { context }: Sources,
   name: string,
@@ -13,7 +13,7 @@ export async function prepareCheckDrift(
     type: 'CheckDrift',
     id: `drift-${zone}`,
     question: `Compare ${domain} with its manifest?`,
-    plan: `compare what AWS has of ${domain} with its manifest; nothing is changed`,
+    plan: `compare the AWS resources of ${domain} with its manifest; nothing is changed`,
     document: { zone },
     hash: 'compare',
     input: { zone, environment, bucket: context.store.bucket },

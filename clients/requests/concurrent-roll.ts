@@ -1,4 +1,4 @@
-/** A roll of a service that is being rolled already: it stands in line, and may take the first one back. */
+/** Starts a roll of a service that is already being rolled: it queues behind the running roll, and may abort it. */
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { firstRunOf, operationIdOf } from '../../domain/operations/operation-id.ts';
@@ -7,32 +7,32 @@ import type { OperationRequest } from './request.ts';
 
 export interface RollAtWork {
   readonly id: string;
-  /** This very one, and no later one of its id. */
+  /** Operation id, which distinguishes this run from later ones with the same workflow id. */
   readonly operation: string;
-  /** The id that is free for the next one. */
+  /** The workflow id that is free for the queued roll. */
   readonly next: string;
 }
 
 /**
- * The roll of a service that is at work; one more may wait behind it.
+ * Finds the running roll of a service. At most one more roll may queue behind it.
  *
- * @param id of a first one
- * @throws {ClientError} refused, where one waits already
+ * @param id the workflow id that a roll of this service normally gets
+ * @throws {ClientError} if a second roll is already queued
  */
 export async function rollAtWork(client: Client, id: string): Promise<RollAtWork | undefined> {
-  // No name of a service has an underscore.
+  // Service names cannot contain underscores, so this cannot be another service's id.
   const other = `${id}_next`;
-  const [first, second] = await Promise.all([id, other].map((one) => running(client, one)));
+  const [first, second] = await Promise.all([id, other].map((one) => runningOperationId(client, one)));
   if (first !== undefined && second !== undefined) {
-    throw new ClientError(EXIT.refused, `Cannot roll once more: "${id}" and "${other}" are both open`, {
-      expectation: 'one at most; "zonewright op abort" ends the one that waits',
+    throw new ClientError(EXIT.refused, `Cannot queue another roll: "${id}" and "${other}" are both open`, {
+      expectation: 'at most one open roll; abort the queued one with "zonewright op abort"',
     });
   }
   if (first !== undefined) return { id, operation: first, next: other };
   return second === undefined ? undefined : { id: other, operation: second, next: id };
 }
 
-async function running(client: Client, id: string): Promise<string | undefined> {
+async function runningOperationId(client: Client, id: string): Promise<string | undefined> {
   try {
     const found = await client.workflow.getHandle(id).describe();
     return found.status.name === 'RUNNING' ? operationIdOf(id, firstRunOf(found)) : undefined;
@@ -44,26 +44,26 @@ async function running(client: Client, id: string): Promise<string | undefined> 
 
 type Roll = OperationRequest<'RollingServiceUpdate'>;
 
-/** The first one is aborted once the second is there: a command that dies in between has lost no wish. */
-export const superseding = (request: Roll, first: RollAtWork, say: (line: string) => void): Roll => ({
+/** Aborts the running roll only after the new one has started, so a crash in between does not lose the new roll. */
+export const superseding = (request: Roll, first: RollAtWork, report: (line: string) => void): Roll => ({
   ...request,
-  start: async (client, asker, wish) => {
-    if ('approvedPlan' in asker)
+  start: async (client, starter, requestId) => {
+    if ('approvedPlan' in starter)
       throw new ClientError(
         EXIT.usage,
-        `Cannot take back "${first.id}" for a roll that nobody has approved yet`,
+        `Cannot supersede "${first.id}" with a roll that is not approved yet`,
         {
-          expectation: '--queue with --ask, or --supersede without it',
+          expectation: '--queue with --ask, or --supersede without --ask',
         },
       );
-    const handle = await request.start(client, asker, wish);
-    const abort = { actor: asker.actor, reason: `superseded by ${request.id}` };
+    const handle = await request.start(client, starter, requestId);
+    const abort = { actor: starter.actor, reason: `superseded by ${request.id}` };
     try {
       await controlOperation(client, first.operation, 'abort', abort);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      // It has ended, or is past its point of no return: the second follows all the same.
-      say(error.message);
+      // The first roll has ended or passed its commit point. The new roll still runs after it.
+      report(error.message);
     }
     return handle;
   },

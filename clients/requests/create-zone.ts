@@ -4,7 +4,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { monthlyCosts, type PriceList } from '../../domain/costs.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { printPlan, type Surroundings } from '../../domain/zone/operations/print-plan.ts';
-import { zoneName } from '../../domain/zone/spec/spec.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { refuseZoneCredentials } from '../credentials-in-files.ts';
 import { sendRecipeForHosts } from '../images/request-bake.ts';
 import { drawPlan } from '../pictures/plan.ts';
@@ -21,7 +21,7 @@ import { bakeRequest } from './bake-ami.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
 
-/** @throws {InvalidInput} naming what is wrong in the file, before anybody is asked anything */
+/** @throws {InvalidInput} if the zone file is invalid */
 export const prepareCreateZone = async (
   sources: Sources,
   file: string,
@@ -32,8 +32,8 @@ export const prepareCreateZone = async (
 };
 
 /**
- * @param file how to name what was read in messages
- * @throws {InvalidInput} naming what is wrong in it
+ * @param file the name of the spec's source, for error messages
+ * @throws {InvalidInput} if the spec is invalid
  */
 export async function requestCreation(
   sources: Sources,
@@ -43,7 +43,7 @@ export async function requestCreation(
   const { context, tool: resolveTool, progress: onProgress } = sources;
   const prices = await readPrices(context.prices);
   refuseZoneCredentials(read.spec, file);
-  // First, since another environment may have a zone of this name, too.
+  // Check this first: another environment may have a zone with the same name.
   refuseOtherPlace(read.spec, context, file);
   mustBeHosted(read.spec, context, file);
   return withAws(context, async (aws) => {
@@ -55,23 +55,25 @@ export async function requestCreation(
       isFirstFree: read.isFirstFree === true,
     };
     const { imageId } = prepared;
-    return imageId === undefined ? unbaked(sources, prepared) : requestOf(context, prepared, imageId);
+    return imageId === undefined
+      ? requestBeforeBake(sources, prepared)
+      : requestOf(context, prepared, imageId);
   });
 }
 
 interface PricedZone extends PreparedZone {
   readonly prices: PriceList;
-  /** The file leaves out which zone it is. */
+  /** The file has no zone number, so the first free one was chosen. */
   readonly isFirstFree: boolean;
 }
 
-/** @throws {ClientError} when the zone is there, whatever of it */
-function mustBeNew(there: ZoneManifest | undefined): void {
-  if (there === undefined || there.state === 'destroyed') return;
-  const { zone, domain, state, operation } = there;
+/** @throws {ClientError} if the zone exists, even partly */
+function mustBeNew(existing: ZoneManifest | undefined): void {
+  if (existing === undefined || existing.state === 'destroyed') return;
+  const { zone, domain, state, operation } = existing;
   const by = operation === undefined ? '' : ` by operation "${operation}"`;
   throw new ClientError(EXIT.refused, `Cannot create zone "${domain}": it is ${state}${by}`, {
-    expectation: `a zone that does not exist; look at this one with "zonewright zone show ${zone}"`,
+    expectation: `a zone that does not exist; inspect this one with "zonewright zone show ${zone}"`,
   });
 }
 
@@ -118,8 +120,8 @@ function requestOf(
   });
 }
 
-/** The plan as far as it is known: it can be approved once the image is baked. */
-function unbaked(sources: Sources, prepared: PricedZone): OperationRequest<'CreateZone'> {
+/** A provisional request for a zone whose image is not baked yet. The plan can be approved only after the bake. */
+function requestBeforeBake(sources: Sources, prepared: PricedZone): OperationRequest<'CreateZone'> {
   if (prepared.bake === undefined) throw new Error('Cannot bake: the zone has neither an image nor a recipe');
   const bake = bakeRequest(sources, prepared.bake);
   const { plan, costs } = pricedPlan(prepared, UNBAKED);
@@ -142,7 +144,7 @@ function unbaked(sources: Sources, prepared: PricedZone): OperationRequest<'Crea
   };
 }
 
-/** What people may not expect of the file that they gave. */
+/** Notes on consequences of the zone file that may surprise the user. */
 const notesOn = ({ spec: { zone }, facts, imageId, imageOwner, isFirstFree }: PricedZone): string =>
   [
     ...(imageOwner === undefined || imageOwner === facts.accountId
@@ -150,10 +152,10 @@ const notesOn = ({ spec: { zone }, facts, imageId, imageOwner, isFirstFree }: Pr
       : [`note: image ${imageId} belongs to account ${imageOwner}\n`]),
     ...(isFirstFree
       ? [
-          `note: ${zoneName(zone)} is the first that is free; "zone: ${zone}" in the file keeps to it, as later changes need\n`,
+          `note: ${zoneName(zone)} is the first free zone; add "zone: ${zone}" to the file, which later updates require\n`,
         ]
       : []),
   ].join('');
 
 const createdText = ({ domain, borders, answered }: ResultOf<'CreateZone'>): string =>
-  `${domain} is up: pod ${answered.pod} on ${answered.node} answers at ${answered.address}; borders ${borders.join(', ')}`;
+  `${domain} is up: pod ${answered.pod} on ${answered.node} responds at ${answered.address}; borders ${borders.join(', ')}`;

@@ -13,7 +13,7 @@ import type { Sources } from './sources.ts';
 import { clusterMadeIn, endingLines } from './zone-ending.ts';
 import { readZoneStateIn } from '../services/zone-state.ts';
 
-/** @throws {ClientError} when there is no such zone, it is destroyed already, or the names of the environment lead to it */
+/** @throws {ClientError} if the zone does not exist, is already destroyed, or DNS records still point at it */
 export async function prepareDestroyZone(
   sources: Sources,
   name: string,
@@ -22,8 +22,8 @@ export async function prepareDestroyZone(
   const manifest = await findZone(name, context);
   const { zone, domain, environment, state } = manifest;
   if (state === 'destroyed')
-    throw new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": it is destroyed already`);
-  const unseen = unseenText(zone, await mustLeadElsewhere(context, manifest));
+    throw new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": it is already destroyed`);
+  const uncheckedNote = unseenText(zone, await assertNoDnsPointsAtZone(context, manifest));
   const [services, inCluster] = await Promise.all([
     servicesIn(context, manifest),
     clusterMadeIn(sources, zone),
@@ -34,58 +34,61 @@ export async function prepareDestroyZone(
   return operationRequest({
     type: 'DestroyZone',
     id: `destroy-${zone}`,
-    question: `Destroy zone ${domain} with its ${parts.length} parts?`,
+    question: `Destroy zone ${domain} and its ${parts.length} resources?`,
     plan: [
       goingText(layers),
       ...endingLines(manifest, services, inCluster),
-      ...(unseen === undefined ? [] : [unseen]),
+      ...(uncheckedNote === undefined ? [] : [uncheckedNote]),
     ].join('\n'),
     document: { zone, hash, layers, services, inCluster: inCluster ?? null },
     hash,
     input: { zone, environment, bucket: context.store.bucket },
     done: ({ removed, left }) =>
-      `${domain} is gone (${removed} parts); ${left === undefined ? 'nothing is left' : `what its cluster has made stays in the account: ${left}`}`,
+      `${domain} is destroyed (${removed} resources); ${left === undefined ? 'nothing is left' : `resources created by its cluster remain in the account: ${left}`}`,
   });
 }
 
-/** A zone whose record is damaged can still be destroyed. */
+/** Never rejects, because a zone with a damaged services record must still be destroyable. */
 const servicesIn = (context: ZonewrightContext, manifest: ZoneManifest): Promise<string[]> =>
   withAws(context, (aws) => readZoneStateIn(aws, context.store.bucket, manifest)).then(
     ({ recorded }) => Object.keys(recorded).toSorted(),
     (error: Error) => [`unknown (${error.message})`],
   );
 
-interface Going {
+interface ResourceToDelete {
   readonly step: string;
   readonly kind: string;
-  /** `begun` where nobody knows whether it is there. */
+  /** `begun` if creation was started but the resource may not exist. */
   readonly id: string;
 }
 
-/** What goes with a zone, in layers: each is gone before the next. */
-export const goingIn = (manifest: ZoneManifest): readonly (readonly Going[])[] =>
+/** The resources to delete with a zone, in layers. Each layer is deleted before the next starts. */
+export const goingIn = (manifest: ZoneManifest): readonly (readonly ResourceToDelete[])[] =>
   planDestroy(manifest).map((layer) =>
     layer.map(({ step, kind, ref }) => ({ step, kind, id: ref?.id ?? 'begun' })),
   );
 
-export const goingText = (layers: readonly (readonly Going[])[]): string =>
+export const goingText = (layers: readonly (readonly ResourceToDelete[])[]): string =>
   table(
     ['step', 'kind', 'id'],
     layers.flat().map(({ step, kind, id }) => [step, kind, id]),
   );
 
-/** Who is given the addresses of a zone after it would be given the names that still lead there, too. */
-async function mustLeadElsewhere(context: ZonewrightContext, manifest: ZoneManifest): Promise<StillLed> {
+/** Refuses dangling DNS records: the next owner of the zone's IP addresses would receive their traffic. */
+async function assertNoDnsPointsAtZone(
+  context: ZonewrightContext,
+  manifest: ZoneManifest,
+): Promise<StillLed> {
   const { zone, domain } = manifest;
-  const [record, led] = await withAws(context, (aws) =>
+  const [record, dnsRecords] = await withAws(context, (aws) =>
     Promise.all([readEnvironment(aws, context.store.bucket), namesLedTo(aws, context, manifest)]),
   );
   const refuse = (why: string, expectation: string) =>
     new ClientError(EXIT.refused, `Cannot destroy zone "${domain}": ${why}`, { expectation });
   const why = leadsTo(zone, record);
   if (why !== undefined)
-    throw refuse(why, `another zone promoted before, or "zonewright zone promote ${zone} --withdraw"`);
-  const records = stillLedText(led);
-  if (records !== undefined) throw refuse(records, 'them changed or deleted before');
-  return led;
+    throw refuse(why, `another zone to be promoted first, or "zonewright zone promote ${zone} --withdraw"`);
+  const records = stillLedText(dnsRecords);
+  if (records !== undefined) throw refuse(records, 'these DNS records to be changed or deleted first');
+  return dnsRecords;
 }

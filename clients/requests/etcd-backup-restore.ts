@@ -8,16 +8,16 @@ import { operationRequest, type OperationRequest, type ResultOf } from './reques
 import type { Sources } from './sources.ts';
 
 export interface BackupOptions {
-  /** Rules that the zone shall have from now on; it keeps those that are not said. */
+  /** New retention rules for the zone. Omitted rules keep their current values. */
   readonly rules?: Partial<Retention>;
-  /** Interval of the schedule that it is for. */
+  /** The interval, if the request is for a schedule. */
   readonly everyMs?: number | undefined;
 }
 
 /**
- * A backup, with what would be kept and removed if it were proven now.
+ * Plans a backup, and shows which backups retention would keep and delete if it were proven now.
  *
- * @throws {ClientError} when there is no such zone, or it is not active
+ * @throws {ClientError} if the zone does not exist or is not active
  */
 export async function prepareEtcdBackup(
   { context }: Sources,
@@ -26,42 +26,42 @@ export async function prepareEtcdBackup(
 ): Promise<OperationRequest<'EtcdBackupRestore'>> {
   const { zone, environment, domain } = await activeZone(name, context);
   const [backups, now] = await Promise.all([backupsOf(context, zone), retentionOf(context, zone)]);
-  const isAsked = Object.keys(rules).length > 0;
-  const next = isAsked ? withRules(now, rules) : now;
+  const hasNewRules = Object.keys(rules).length > 0;
+  const next = hasNewRules ? withRules(now, rules) : now;
   const { keep, remove } = retentionAfterNext(backups, next);
-  const often = everyMs === undefined ? 'once' : `every ${duration(everyMs)}`;
-  const change = isAsked ? `, as you say (now ${rulesText(now.rules)})` : '';
+  const frequency = everyMs === undefined ? 'once' : `every ${duration(everyMs)}`;
+  const change = hasNewRules ? `, as requested (currently ${rulesText(now.rules)})` : '';
   const rows = [
-    ...keep.map(({ backup, because }) => [backup, 'stays', because.join(', ')]),
-    ...remove.map((backup) => [backup, 'goes', 'no rule keeps it']),
+    ...keep.map(({ backup, because }) => [backup, 'keep', because.join(', ')]),
+    ...remove.map((backup) => [backup, 'delete', 'no rule keeps it']),
   ];
   return operationRequest({
     type: 'EtcdBackupRestore',
     id: `backup-${zone}`,
     question: `Back up etcd of ${domain}?`,
-    plan: `back up etcd of ${domain} ${often}, prove the backup, then keep ${rulesText(next.rules)}${change}:\n\n${table(['backup', '', 'because'], rows)}`,
+    plan: `back up etcd of ${domain} ${frequency}, prove the backup, then keep ${rulesText(next.rules)}${change}:\n\n${table(['backup', '', 'because'], rows)}`,
     document: { zone, everyMs: everyMs ?? null, rules: next.rules, keep, remove },
-    ...(remove.length === 0 ? {} : { takesAway: goingText(zone, remove) }),
-    // Which backups go is decided once the new one is proven, so the plan that is approved is its rules.
+    ...(remove.length === 0 ? {} : { takesAway: deletionWarning(zone, remove) }),
+    // Which backups to delete is decided only after the new one is proven, so the approval covers the rules.
     hash: JSON.stringify(next.rules),
     input: { environment, bucket: context.store.bucket, zone },
-    ...(isAsked
+    ...(hasNewRules
       ? { provide: async () => void (await changeRetentionOf(context, zone, (all) => withRules(all, rules))) }
       : {}),
     done: backedUpText,
   });
 }
 
-const goingText = (zone: string, remove: readonly string[]): string =>
+const deletionWarning = (zone: string, remove: readonly string[]): string =>
   [
-    'Once it is proven, no rule keeps these any more:',
+    'Once the new backup is proven, retention deletes these backups:',
     ...remove.map((backup) => `  ${backup}`),
-    `"zonewright etcd pin ${zone} <backup>" keeps one for good`,
+    `To keep one, run "zonewright etcd pin ${zone} <backup>"`,
   ].join('\n');
 
-/** What would stay and go if another backup were proven now. */
+/** Computes which backups retention would keep and delete if a new backup were proven now. */
 export function retentionAfterNext(backups: readonly Backup[], record: RetentionRecord) {
-  // It will be the latest, even if this computer's clock is behind.
+  // The new backup must sort last, even if the local clock is behind.
   const at = Math.max(Date.now(), ...backups.map(({ startedAt }) => Date.parse(startedAt) + 1));
   const next = { backup: '(the new one)', state: 'proven' as const, startedAt: new Date(at).toISOString() };
   return planRetention([next, ...backups], record);

@@ -15,7 +15,7 @@ import { operationRequest, type OperationRequest, type ResultOf } from './reques
 import type { Sources } from './sources.ts';
 import { deprecatedRestoreFields } from '../terminal/deprecated-fields.ts';
 
-/** Everything that is wrong with the backup or the zone is said before anything starts. */
+/** Plans a restore. Problems with the backup or the zone are reported before the operation starts. */
 export async function prepareEtcdRestore(
   { context }: Sources,
   name: string,
@@ -24,13 +24,13 @@ export async function prepareEtcdRestore(
   const manifest = await activeZone(name, context);
   await mustHaveBordersFor(context, manifest, { type: 'EtcdRestore' });
   const { zone, environment } = manifest;
-  // The latest is one without doubts; who names one that is proven in part is told them in the plan.
+  // "latest" selects only fully proven backups. A partly proven one can be named, and the plan then warns about it.
   const isFit = ({ state }: Backup): boolean => state === 'proven';
   const what = 'proven backup';
   const backup = chooseBackup(await backupsOf(context, zone), wanted, zone, { isFit, what });
   if (!isProven(backup)) {
     const message = `Cannot restore zone "${zone}" from backup "${backup.backup}": it is ${backup.state}`;
-    const expectation = `a proven one; "zonewright etcd prove ${zone} ${backup.backup}" proves it`;
+    const expectation = `a proven backup; prove it with "zonewright etcd prove ${zone} ${backup.backup}"`;
     throw new ClientError(EXIT.refused, message, { expectation });
   }
   await mustHaveUsableImage(context, manifest);
@@ -52,7 +52,7 @@ export async function prepareEtcdRestore(
   });
 }
 
-/** Which services the backup has as they are now. A zone whose record is damaged can still be restored. */
+/** Lists the services changed and unchanged since the backup. A damaged services record does not block a restore. */
 async function servicesLines(
   context: ZonewrightContext,
   manifest: ZoneManifest,
@@ -66,8 +66,8 @@ async function servicesLines(
   const changed = all.filter((name) => Date.parse(found.recorded[name]?.at ?? '') >= Date.parse(startedAt));
   const same = all.filter((name) => !changed.includes(name));
   return [
-    `services  changed since, and go back to what they were or vanish: ${changed.join(', ') || 'none'}`,
-    `          not changed since: ${same.join(', ') || 'none'}; pods of any that was removed since come back`,
+    `services  changed since the backup, will be reverted or removed: ${changed.join(', ') || 'none'}`,
+    `          unchanged: ${same.join(', ') || 'none'}; pods of services removed since the backup will return`,
   ];
 }
 
@@ -79,19 +79,19 @@ function planText(
   const age = duration(Date.now() - Date.parse(startedAt));
   return [
     `restore etcd of ${domain}, plan ${hash.slice(0, 12)}`,
-    `from      ${backup}, ${age} old, revision ${snapshot.lastRevision}; what was written since is lost`,
-    ...(state === 'partly proven' ? [`in doubt  not compared: ${uncomparedOf(proof?.checks ?? [])}`] : []),
+    `from      ${backup}, ${age} old, revision ${snapshot.lastRevision}; later writes are lost`,
+    ...(state === 'partly proven' ? [`warning   not compared: ${uncomparedOf(proof?.checks ?? [])}`] : []),
     ...services,
-    `first     a backup of what is there now, proven`,
+    `first     take and prove a safety backup of the current state`,
     `director  ${machine.name}, a new ${machine.instanceType} at ${machine.privateIp}`,
-    `replaces  ${old.machine} (${old.instanceId}): halted, started again if this is given up, removed at the end`,
-    `stops     the zone's API, from that halt until ${machine.name} answers; pods that the backup does not know end`,
-    `cannot be undone once the zone works again: ${old.machine} is gone for good, and what was written since is in that first backup alone`,
+    `replaces  ${old.machine} (${old.instanceId}): stopped, restarted on rollback, removed at the end`,
+    `stops     the zone's API, from then until ${machine.name} responds; pods that are not in the backup are terminated`,
+    `cannot be undone once the zone is healthy again: ${old.machine} is deleted, and later writes exist only in the safety backup`,
   ].join('\n');
 }
 
 const restoredText = ({ zone, backup, director, safety, revision }: ResultOf<'EtcdRestore'>): string =>
   [
-    `${zone} runs on ${backup} at revision ${revision}; ${director.machine} is ${director.instanceId}`,
-    ...(safety === undefined ? [] : [`what was there before is in ${safety}`]),
+    `${zone} is restored from ${backup} at revision ${revision}; ${director.machine} is ${director.instanceId}`,
+    ...(safety === undefined ? [] : [`the previous state is in backup ${safety}`]),
   ].join('\n');

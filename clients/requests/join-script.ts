@@ -33,17 +33,17 @@ import type { Sources } from './sources.ts';
 export interface ScriptOptions {
   readonly address?: string;
   readonly via?: string;
-  /** Folder for the script; `join-<zone>-<machine>` without it. */
+  /** Output folder for the script. Default: `join-<zone>-<machine>`. */
   readonly out?: string;
-  /** Milliseconds. */
+  /** How long the script is valid, in milliseconds. */
   readonly expires?: number;
   readonly machine?: string;
 }
 
-/** The zone is held while it waits. */
-const LONGEST_MS = 2 * HOUR;
+/** The join holds the zone lock while it waits for the host, so the wait is limited. */
+const MAX_EXPIRY_MS = 2 * HOUR;
 
-/** The join of a host that is not EC2, which writes what is to be run there when it is started. @throws {InvalidInput} */
+/** Plans the join of a non-EC2 host. Starting the request writes the script to run on it. @throws {InvalidInput} */
 export async function prepareJoinScript(
   { context, progress }: Sources,
   zone: string,
@@ -62,17 +62,17 @@ export async function prepareJoinScript(
   const plan = planJoin(manifest, request, nodeUserData);
   const { name, podCidr } = plan.machine;
   const folder = out ?? `join-${plan.zone}-${name}`;
-  mustBePossible(folder, expires);
+  validateScriptOptions(folder, expires);
   await mustHaveUsableImage(context, manifest);
   await withAws(context, (aws) => mustKeepSkew(aws, manifest, [plan]));
   const recipe = await withAws(context, (aws) => recipeOf(aws, context.store.bucket, manifest));
   return operationRequest({
     type: 'NodeJoin',
     id: `join-${plan.zone}-${name}`,
-    question: `Let the host at ${address} join ${plan.domain} as ${name}?`,
+    question: `Join the host at ${address} to ${plan.domain} as ${name}?`,
     plan: [
       `the host at ${address} joins ${plan.domain} as ${name}; its own network must route ${podCidr} to it`,
-      `other changes of ${plan.zone} wait for it, until ${moment(expiresAt)} at most`,
+      `other changes to ${plan.zone} wait for this join, until ${moment(expiresAt)} at the latest`,
       table(
         ['step', 'kind', 'does'],
         plan.steps.map(({ step, kind, summary }) => [step, kind, summary]),
@@ -96,16 +96,16 @@ export async function prepareJoinScript(
   });
 }
 
-function mustBePossible(folder: string, expires: number): void {
+function validateScriptOptions(folder: string, expires: number): void {
   const issues: InputIssue[] = [];
   if (existsSync(folder))
-    issues.push({ path: '--out', value: folder, expected: 'a folder that is not there yet' });
-  if (expires > LONGEST_MS)
+    issues.push({ path: '--out', value: folder, expected: 'a folder that does not exist yet' });
+  if (expires > MAX_EXPIRY_MS)
     issues.push({ path: '--expires', value: `${expires / HOUR}h`, expected: 'at most 2h' });
   if (issues.length > 0) throw new InvalidInput('the options', issues);
 }
 
-/** The host installs the very recipe that the image of its zone was baked from. @throws {ClientError} where the store lacks it */
+/** Finds the recipe that the zone's image was baked from, for the host to install. @throws {ClientError} if missing */
 async function recipeOf(aws: AwsClients, bucket: string, { zone, imageId }: ZoneManifest) {
   const { recipeDigest, architecture } = await findImage(aws, imageId);
   const key = recipeKey(recipeDigest);
@@ -113,7 +113,7 @@ async function recipeOf(aws: AwsClients, bucket: string, { zone, imageId }: Zone
   if (archiveSha256 !== undefined) return { key, architecture, archiveSha256 };
   const message = `Cannot write a script for "${zone}": store "${bucket}" lacks the recipe of its image "${imageId}"`;
   throw new ClientError(EXIT.refused, message, {
-    expectation: `"${key}", copied from the store by which that image was baked`,
+    expectation: `"${key}", copied from the zone store that was used to bake the image`,
   });
 }
 
@@ -129,7 +129,7 @@ async function writeFolder(
   if (hosts === undefined || authority === undefined)
     throw new ZonewrightError(
       'Conflict',
-      `Cannot write a script for "${layout.zone}": the zone store lacks its authority`,
+      `Cannot write a script for "${layout.zone}": its Kubernetes CA certificate is missing from the zone store`,
     );
   const { Body } = await aws.s3.send(new GetObjectCommand({ Bucket: bucket, Key: key }), {
     requestTimeout: 0,

@@ -11,10 +11,10 @@ import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 
 /**
- * Labels of a node as kubectl takes them.
+ * Plans a change of node labels, given in kubectl syntax.
  *
- * @param given each `key=value`, or `key-` to take a label away
- * @throws {InvalidInput} for what Kubernetes refuses, and for labels that are not a person's to set
+ * @param given each `key=value`, or `key-` to remove a label
+ * @throws {InvalidInput} for labels that Kubernetes rejects or that are reserved
  */
 export async function prepareLabelNode(
   { context }: Sources,
@@ -27,8 +27,8 @@ export async function prepareLabelNode(
   await mustHaveBordersFor(context, manifest, { type: 'LabelNode' });
   const { bucket } = context.store;
   const { machine } = findMachine(manifest, name);
-  const ground = await withAws(context, (aws) => readZoneStateIn(aws, bucket, manifest));
-  const plan = planLabels(manifest, ground, { machine, labels });
+  const zoneState = await withAws(context, (aws) => readZoneStateIn(aws, bucket, manifest));
+  const plan = planLabels(manifest, zoneState, { machine, labels });
   const { environment, domain, hash, admission: _, ...document } = plan;
   return operationRequest({
     type: 'LabelNode',
@@ -47,13 +47,13 @@ function labelsOf(given: readonly string[]): Record<string, string | null> {
     const at = text.indexOf('=');
     if (at > 0) return [text.slice(0, at), text.slice(at + 1)];
     if (at < 0 && /.-$/.test(text)) return [text.slice(0, -1), null];
-    const expected = 'key=value, or key- to take a label away';
+    const expected = 'key=value, or key- to remove a label';
     throw new InvalidInput('the labels', [{ path: 'label', value: text, expected }]);
   });
   const keys = read.map(([key]) => key);
-  const twice = keys.find((key, at) => keys.indexOf(key) !== at);
-  if (twice !== undefined)
-    throw new InvalidInput('the labels', [{ path: 'label', value: twice, expected: 'each key once' }]);
+  const duplicate = keys.find((key, at) => keys.indexOf(key) !== at);
+  if (duplicate !== undefined)
+    throw new InvalidInput('the labels', [{ path: 'label', value: duplicate, expected: 'each key once' }]);
   return Object.fromEntries(read);
 }
 
@@ -61,8 +61,8 @@ function planText({ machine, domain, labels, before, services, hash }: LabelPlan
   const shown = (value: string | null = null) => (value === null ? '(none)' : value || '""');
   const rows = Object.entries(labels).map(([key, value]) => [key, shown(before[key]), shown(value)]);
   return [
-    `${machine} of ${domain} is labelled, plan ${hash.slice(0, 12)}`,
-    table(['label', 'now', 'then'], rows),
+    `label ${machine} of ${domain}, plan ${hash.slice(0, 12)}`,
+    table(['label', 'current', 'new'], rows),
     ...Object.entries(services).map(([service, what]) => `${service} ${what}`),
   ].join('\n');
 }

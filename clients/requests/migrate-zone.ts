@@ -74,11 +74,11 @@ export async function prepareMigrateZone(
     const { borders } = planMigration(manifest, { ...wanted, imageId }, nodeUserData);
     const joins = borders.map(({ join }) => join);
     if (joins.length > 0) await mustBeOffered(aws, { ...manifest, imageId }, joins, image);
-    const asked = request(imageId);
-    if (image?.bake === undefined || image.imageId !== undefined) return asked;
+    const initial = request(imageId);
+    if (image?.bake === undefined || image.imageId !== undefined) return initial;
     const bake = bakeRequest(sources, image.bake);
-    const plan = asked.plan.replaceAll(UNBAKED, `to be baked first (${bake.id})`);
-    return { ...asked, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
+    const plan = initial.plan.replaceAll(UNBAKED, `to be baked first (${bake.id})`);
+    return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
   });
 }
 
@@ -90,7 +90,7 @@ async function chooseImage(
   given: string | undefined,
 ): Promise<Awaited<ReturnType<typeof imageOf>> | undefined> {
   if (given === undefined && (await releaseOfImage(aws, imageId)) === RELEASE) return undefined;
-  // The built-in recipe in place of a custom one would silently drop what that one adds.
+  // Using the built-in recipe instead of a custom one would silently drop the customizations.
   if (given === undefined && spec.image.recipe !== BUILTIN_RECIPE)
     throw new ClientError(
       EXIT.usage,
@@ -115,7 +115,7 @@ async function chooseImage(
 const releaseOfImage = async (aws: AwsClients, imageId: string): Promise<string | undefined> =>
   imageRelease((await imageTags(aws, [imageId])).get(imageId) ?? {});
 
-/** True if too few directors run for etcd to have a quorum. */
+/** True if too few directors are running for etcd to have a quorum. */
 async function areDirectorsDown(aws: AwsClients, manifest: ZoneManifest): Promise<boolean> {
   const directors = machinesOf(manifest).filter(({ role }) => role === 'director');
   const running = (await machineStates(aws, directors)).filter(({ state }) => state === 'running');
@@ -169,7 +169,9 @@ function changeLines(
   if (authorities.length > 0)
     lines.push(`create certificate authorities: ${authorities.map(({ step }) => step).join(', ')}`);
   for (const id of wanted.schedules)
-    lines.push(`rewrite schedule ${id}; the zone's retention rules then keep at least what it kept`);
+    lines.push(
+      `rewrite schedule ${id}; the zone's retention rules will keep at least the backups that the schedule kept`,
+    );
   if (facts?.temporal.address !== wanted.temporal.address)
     lines.push(
       `new borders reach Temporal at ${wanted.temporal.address} instead of ${facts?.temporal.address}`,
@@ -194,7 +196,7 @@ function changeLines(
 function operationLines(operations: readonly OldOperation[]): string[] {
   if (operations.length === 0) return [];
   return [
-    '0.1.0 left these operations open. They cannot continue, and the migration takes the zone from them.',
+    '0.1.0 left these operations open. They cannot continue, and the migration revokes their zone lock.',
     'End each with "temporal workflow terminate --workflow-id ID" or in the Temporal UI.',
     table(
       ['operation', 'type', 'then'],
@@ -203,9 +205,10 @@ function operationLines(operations: readonly OldOperation[]): string[] {
   ];
 }
 
-// What 0.1.0 left in Temporal for a zone. Its workers had no version, so its workflows have no versioning behavior.
+// Finds the workflows and schedules that 0.1.0 left in Temporal. Its workers were unversioned, so its workflows
+// have no versioning behavior.
 
-/** An operation whose history today's workers cannot replay. */
+/** An operation whose history the current Temporal workers cannot replay. */
 export interface OldOperation {
   readonly id: string;
   readonly type: string;
@@ -213,12 +216,12 @@ export interface OldOperation {
   readonly remedy: string;
 }
 
-const MOST_OPERATIONS = 200;
+const MAX_OPERATIONS = 200;
 
 export async function oldOperations(client: Client, zone: string): Promise<OldOperation[]> {
   const found: OldOperation[] = [];
   // Only an operation that has had a workflow task is listed under its zone.
-  for (const { id, type } of await listOperations(client, { zone, limit: MOST_OPERATIONS }))
+  for (const { id, type } of await listOperations(client, { zone, limit: MAX_OPERATIONS }))
     if (await runsUnversioned(client, id)) found.push({ id, type, remedy: remedyFor(type, zone) });
   return found;
 }
@@ -246,7 +249,7 @@ function remedyFor(type: string, zone: string): string {
   return 'start it again if you still need it';
 }
 
-/** Ids of the zone's schedules that carry a `retention`, or that the zone store has no copy of. */
+/** Ids of the zone's schedules that have a `retention` input or no copy in the zone store. */
 async function oldSchedules(
   client: Client,
   aws: Pick<AwsClients, 's3'>,

@@ -22,27 +22,27 @@ import type { Sources } from './sources.ts';
 export interface JoinOptions {
   readonly role: string;
   readonly pool?: number;
-  /** Which slot; the lowest free one without it. */
+  /** Machine name, which selects the slot. Default: the lowest free slot. */
   readonly machine?: string;
   readonly count?: number;
 }
 
 /**
- * Joins of machines to a zone, which do not need each other: each takes the next free slot.
+ * Plans one independent join per machine. Each takes the next free slot.
  *
  * @throws {InvalidInput}
- * @throws {ClientError} when there is no such zone
+ * @throws {ClientError} if the zone does not exist
  */
 export async function prepareNodeJoins(
   sources: Sources,
   zone: string,
-  wish: JoinOptions,
+  options: JoinOptions,
 ): Promise<OperationRequest<'NodeJoin'>[]> {
-  const request = joinOf(wish);
+  const request = joinOf(options);
   const prices = await readPrices(sources.context.prices);
   const manifest = await findZone(zone, sources.context);
   await mustHaveBordersFor(sources.context, manifest, { type: 'NodeJoin' });
-  const plans = plansOf(manifest, request, wish.count ?? 1);
+  const plans = plansOf(manifest, request, options.count ?? 1);
   await withAws(sources.context, async (aws) => {
     await mustBeOffered(aws, manifest, plans);
     await mustHaveRoom(aws, sources, manifest, plans);
@@ -54,9 +54,10 @@ export async function prepareNodeJoins(
 }
 
 /**
- * What was there when the zone was created may be gone, or never was where the next slot is.
+ * Checks that the image and instance types are available. They may have been retired since the zone was created, or
+ * may not be offered in the new slot's availability zone.
  *
- * @param known what is known of their image already: one that is still to be baked cannot be looked at
+ * @param known facts about the image, needed if it is not baked yet and so cannot be described
  */
 export async function mustBeOffered(
   aws: AwsClients,
@@ -74,7 +75,7 @@ export async function mustBeOffered(
   await placeMachines(aws, `zone "${zone}"`, image.architecture, machines);
 }
 
-/** @throws {InvalidInput} where the account may not have these machines beside those that it has */
+/** @throws {InvalidInput} if the new machines would exceed the account's quotas */
 export async function mustHaveRoom(
   aws: AwsClients,
   { context }: Sources,
@@ -86,13 +87,13 @@ export async function mustHaveRoom(
   return mustHaveQuota(aws, context, `zone "${zone}"`, needsOf(steps, made));
 }
 
-/** The join of one machine. */
+/** Plans the join of a single machine. */
 export async function prepareNodeJoin(
   sources: Sources,
   zone: string,
-  wish: Omit<JoinOptions, 'count'>,
+  options: Omit<JoinOptions, 'count'>,
 ): Promise<OperationRequest<'NodeJoin'>> {
-  const [request] = await prepareNodeJoins(sources, zone, wish);
+  const [request] = await prepareNodeJoins(sources, zone, options);
   if (request === undefined) throw new Error('Cannot plan the join of a machine');
   return request;
 }
@@ -104,7 +105,7 @@ function joinOf({ role, pool, machine, count = 1 }: JoinOptions): JoinRequest {
     issues.push({ path: '--role', value: role, expected: `one of ${JOINING_ROLES.join(', ')}` });
   if (count < 1) issues.push({ path: '--count', value: count, expected: 'a whole number from 1' });
   if (machine !== undefined && count !== 1)
-    issues.push({ path: '--count', value: count, expected: '1 with --machine, which names a single one' });
+    issues.push({ path: '--count', value: count, expected: '1 when --machine is given' });
   if (known === undefined || issues.length > 0) throw new InvalidInput('the options', issues);
   return { role: known, machine, pool };
 }
@@ -149,4 +150,4 @@ export function joinText({ machine, domain, imageId, steps, hash }: JoinPlan, co
 }
 
 export const joinedText = ({ machine, instanceId, privateIp, answered }: ResultOf<'NodeJoin'>): string =>
-  `${machine} has joined: ${instanceId} at ${privateIp}${answered === undefined ? '' : `; pod ${answered.pod} on it answers at ${answered.address}`}`;
+  `${machine} has joined: ${instanceId} at ${privateIp}${answered === undefined ? '' : `; pod ${answered.pod} on it responds at ${answered.address}`}`;

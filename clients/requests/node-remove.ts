@@ -15,22 +15,22 @@ import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import { withBlockingBudgets } from '../terminal/deprecated-fields.ts';
 
 export interface RemoveOptions {
-  /** Deletes pods, too, that nobody makes anew elsewhere. */
+  /** Also delete pods that have no controller. */
   readonly force?: boolean;
-  /** Also when it is the last of its role. */
+  /** Allow removing the last machine of its role. */
   readonly last?: boolean;
   readonly drainDeadline?: number;
 }
 
-/** A removal, budgets that will block it first. @throws {ClientError} where the operation would be refused */
+/** Plans the removal of a node. @throws {ClientError} if the operation would be refused */
 export async function prepareNodeRemove(
   sources: Sources,
   zone: string,
   name: string,
-  wish: RemoveOptions,
+  options: RemoveOptions,
 ): Promise<OperationRequest<'NodeRemove'>> {
-  const { plan, state } = await planned(sources, zone, name, wish);
-  // What the node carries is asked from inside the zone.
+  const { plan, state } = await planRemoval(sources, zone, name, options);
+  // Only the zone's Temporal worker can list the node's pods.
   const load = plan.node === undefined ? undefined : await lookAtNode(await sources.temporal(), plan);
   const { environment, domain, machine, instanceId, force, last, hash } = plan;
   return operationRequest({
@@ -48,13 +48,13 @@ export async function prepareNodeRemove(
       zone: plan.zone,
       bucket: sources.context.store.bucket,
       instanceId: instanceId === '' ? undefined : instanceId,
-      drainDeadlineMs: wish.drainDeadline,
+      drainDeadlineMs: options.drainDeadline,
     },
     done: removedText,
   });
 }
 
-async function planned(
+async function planRemoval(
   { context }: Sources,
   zone: string,
   name: string,
@@ -66,17 +66,17 @@ async function planned(
   const ofRole = machinesOf(manifest).filter((other) => other.role === role);
   if (ofRole.length === 1 && !last) {
     const message = `Cannot remove ${machine}: it is the last ${role} of "${manifest.zone}"`;
-    throw new ClientError(EXIT.refused, message, { expectation: '--last, which says that you mean it' });
+    throw new ClientError(EXIT.refused, message, { expectation: '--last to confirm' });
   }
   const parts = partsOf(manifest, ofMachine(machine));
   const plan = planRemove(aboutZone(manifest), parts, { machine, instanceId, force, last });
   const wanted = ofRole.filter((one) => one.machine === machine);
   const [state] = await withAws(context, (aws) => machineStates(aws, wanted));
-  if (state === undefined) throw new Error(`Cannot look at ${machine}`);
+  if (state === undefined) throw new Error(`Cannot get the state of ${machine}`);
   return { plan, state };
 }
 
-/** Budgets that will block come first. */
+/** Renders a removal plan. Pods that will block the drain are listed first. */
 export function removalText(
   plan: RemovePlan,
   { state }: Pick<MachineState, 'state'>,
@@ -88,19 +88,22 @@ export function removalText(
   const blocked = (load?.blocked ?? []).map(({ pod, because }) => `${pod}: ${because}`);
   const unknown = node !== undefined && load === undefined;
   return [
-    ...list('will not leave by themselves as things are:', blocked),
-    `${machine} leaves ${domain}: ${instanceId === '' ? 'begun, no instance is known' : `${instanceId} (${state})`}, plan ${hash.slice(0, 12)}`,
-    ...(unknown ? ["its pods are unknown: the zone's worker does not answer"] : []),
+    ...list('pods that currently block the drain:', blocked),
+    `${machine} leaves ${domain}: ${instanceId === '' ? 'partly created, no known instance' : `${instanceId} (${state})`}, plan ${hash.slice(0, 12)}`,
+    ...(unknown ? ["its pods are unknown: the zone's Temporal worker is not responding"] : []),
     ...list('pods that are evicted:', load?.evict ?? []),
-    ...list(`nobody makes anew${force ? '' : ' (asked about, or deleted with --force)'}:`, load?.lost ?? []),
-    ...list('local data that is lost with its pods (emptyDir):', load?.emptied ?? []),
-    ...list('pods that stay until the machine goes:', load?.stay ?? []),
     ...list(
-      'parts of the zone that go:',
+      `pods without a controller${force ? '' : ' (deleted after confirmation, or with --force)'}:`,
+      load?.lost ?? [],
+    ),
+    ...list('local data that is lost with its pods (emptyDir):', load?.emptied ?? []),
+    ...list('pods that run until the machine is terminated:', load?.stay ?? []),
+    ...list(
+      'resources to delete:',
       parts.map(({ step, id }) => `${step}  ${id}`),
     ),
     ...(parts.some(({ step }) => step === dataVolumeStep(machine))
-      ? ['cannot be undone: all in its /srv/data is deleted']
+      ? ['cannot be undone: everything in its /srv/data is deleted']
       : []),
   ].join('\n');
 }
@@ -113,7 +116,7 @@ export const removedText = ({
   notBack,
 }: ResultOf<'NodeRemove'>): string =>
   [
-    `${machine} is gone: ${instanceId || 'no instance was known'}, ${evicted} pods evicted, ${removed} parts`,
-    ...(isHost(instanceId) ? ['the host still has its keys: "./join leave" there deletes them'] : []),
-    ...(notBack === undefined ? [] : [`not back at full strength: ${notBack}`]),
+    `${machine} is removed: ${instanceId || 'no known instance'}, ${evicted} pods evicted, ${removed} resources deleted`,
+    ...(isHost(instanceId) ? ['the host still has its keys: run "./join leave" on it to delete them'] : []),
+    ...(notBack === undefined ? [] : [`workloads not fully recovered: ${notBack}`]),
   ].join('\n');

@@ -17,7 +17,7 @@ export interface ReplaceOptions extends Omit<RemoveOptions, 'last'> {
   readonly pool?: number;
 }
 
-/** A join and a removal as one operation. @throws {ClientError} where there is no such machine, or either is refused */
+/** Plans a join and a removal as one operation. @throws {ClientError} for an unknown machine, or if either is refused */
 export async function prepareNodeReplace(
   sources: Sources,
   zone: string,
@@ -33,23 +33,23 @@ export async function prepareNodeReplace(
   const { join, remove, inSlot, hash } = plan;
   const state = await withAws(context, async (aws) => {
     await mustBeOffered(aws, manifest, [join]);
-    // Only the successor of a worker is sure to come before that goes.
+    // Only a worker node's replacement is always launched before the old machine is terminated.
     if (remove.role === 'worker') await mustHaveRoom(aws, sources, manifest, [join]);
     return (await machineStates(aws, [found]))[0]?.state ?? 'unknown';
   });
   const load = remove.node === undefined ? undefined : await lookAtNode(await sources.temporal(), remove);
   const costs = monthlyCosts(join.steps, manifest.region, prices);
-  const [comes, goes] = [joinText(join, costs), removalText(remove, { state }, load)];
+  const [joinSection, removalSection] = [joinText(join, costs), removalText(remove, { state }, load)];
   const how = inSlot ? takenOverText(remove, inSlot) : 'as a new member of etcd';
   return operationRequest({
     type: 'NodeReplace',
     id: `replace-${manifest.zone}-${machine}`,
     question: inSlot
-      ? `Give the slot of ${machine} of ${manifest.domain} to another machine?`
-      : `Replace ${machine} of ${manifest.domain} by ${join.machine.name}?`,
+      ? `Replace ${machine} of ${manifest.domain} with a new machine in the same slot?`
+      : `Replace ${machine} of ${manifest.domain} with ${join.machine.name}?`,
     plan: (inSlot || plan.goesFirst
-      ? [goes, `then, ${how}:`, comes]
-      : [comes, 'once it takes work:', goes]
+      ? [removalSection, `then, ${how}:`, joinSection]
+      : [joinSection, 'once the new node is ready:', removalSection]
     ).join('\n\n'),
     document: { ...plan, costs, state, load: load ?? null },
     hash,
@@ -66,7 +66,7 @@ export async function prepareNodeReplace(
     },
     done: ({ joined, removed }) =>
       inSlot
-        ? `${machine} has another machine: ${joined.instanceId} at ${joined.privateIp}, instead of ${removed.instanceId || 'none'}`
+        ? `${machine} is replaced: ${joined.instanceId} at ${joined.privateIp}, previously ${removed.instanceId || 'none'}`
         : [joinedText(joined), removedText(removed)].join('\n'),
   });
 }

@@ -14,9 +14,9 @@ import { operationRequest, type OperationRequest, type ResultOf } from './reques
 import type { Sources } from './sources.ts';
 
 /**
- * A move of the environment's names, each with where it leads now.
+ * Plans pointing the environment's DNS records at a zone, and shows their current targets.
  *
- * @throws {ClientError} when there is no such zone, or it is not active
+ * @throws {ClientError} if the zone does not exist or is not active
  */
 export async function preparePromoteZone(
   { context }: Sources,
@@ -41,9 +41,9 @@ export async function preparePromoteZone(
     type: 'PromoteZone',
     id: `promote-${zone}`,
     question: withdraw
-      ? `Lead the names of ${environment} nowhere?`
-      : `Lead the names of ${environment} to ${zone}${share === undefined ? '' : ` for ${share} % of those who come`}?`,
-    plan: isDone ? `*.${environment} leads to ${to ?? 'no zone'} already` : planText(plan),
+      ? `Delete the DNS records that point ${environment} at a zone?`
+      : `Point the DNS records of ${environment} at ${zone}${share === undefined ? '' : ` for ${share} % of traffic`}?`,
+    plan: isDone ? `*.${environment} already points at ${to ?? 'no zone'}` : planText(plan),
     document: { ...plan },
     hash,
     input: { environment, zone, bucket, names, withdraw, ...(share === undefined ? {} : { share }) },
@@ -60,13 +60,13 @@ function planText(plan: PromotePlan): string {
   return [
     `${leadingText(plan)}, plan ${hash.slice(0, 12)}`,
     table(
-      ['name', 'leads to', 'will lead to'],
+      ['name', 'current target', 'new target'],
       names.map((name) => [name, targetOf(before, name), targetOf(records, name)]),
     ),
     ...(checked.length === 0
       ? []
-      : [`Route 53 looks after ${checked.join(' and ')}; a zone that is ill is left out`]),
-    `resolvers may know the old answer for ${seconds} s: until then an abort goes back to it`,
+      : [`Route 53 health-checks ${checked.join(' and ')}; an unhealthy zone gets no traffic`]),
+    `resolvers may cache the old records for ${seconds} s; until then, an abort restores them`,
   ].join('\n');
 }
 
@@ -80,5 +80,5 @@ const targetOf = (records: PromotePlan['records'], name: string): string =>
 
 const promotedText = (environment: string, { from, to, share }: ResultOf<'PromoteZone'>): string =>
   share !== undefined
-    ? `*.${environment} leads to ${to} for ${share} % of those who come, to ${from} for the others`
-    : `*.${environment} leads to ${to ?? 'no zone'}${from === undefined || from === to ? '' : `, no longer to ${from}`}`;
+    ? `*.${environment} sends ${share} % of traffic to ${to} and the rest to ${from}`
+    : `*.${environment} points at ${to ?? 'no zone'}${from === undefined || from === to ? '' : `, no longer at ${from}`}`;

@@ -6,7 +6,7 @@ import { activeZone } from '../zones/find-zone.ts';
 import { operationRequest, type OperationRequest, type ResultOf } from './request.ts';
 import type { Sources } from './sources.ts';
 
-/** @throws {ClientError} when there is no such zone or backup, or the backup has no snapshot */
+/** @throws {ClientError} if the zone or backup does not exist, or the backup has no snapshot */
 export async function prepareProveBackup(
   { context }: Sources,
   name: string,
@@ -18,7 +18,7 @@ export async function prepareProveBackup(
   const { backup, snapshot, state } = chooseBackup(backups, wanted, zone, { isFit, what: 'backup' });
   if (snapshot === undefined) {
     throw new ClientError(EXIT.refused, `Cannot prove backup "${backup}": it is ${state}`, {
-      expectation: 'one that has a snapshot',
+      expectation: 'a backup that has a snapshot',
     });
   }
   return operationRequest({

@@ -1,4 +1,4 @@
-/** An operation that somebody is about to start: what it would do, before anything has been changed. */
+/** An operation request: the plan and input of an operation that is prepared but not yet started. */
 import type { Client, WorkflowHandle } from '@temporalio/client';
 import type { OperationType, StartInput } from '../../domain/operations.ts';
 import type { OperationInput } from '../../domain/operations/row.ts';
@@ -8,61 +8,63 @@ import type { Asker } from './start-options.ts';
 /** What an operation returns. */
 export type ResultOf<T extends OperationType> = Awaited<ReturnType<(typeof workflows)[T]>>;
 
-/** What its request says of an operation's input; the rest is said by whoever starts it. */
+/** The input fields that the request supplies. The caller of `start` supplies the rest. */
 export type OwnInput<T extends OperationType> = T extends OperationType
   ? Omit<StartInput<T>, Exclude<keyof OperationInput, 'environment'>>
   : never;
 
-/** What is shown of a request before it is started, and the start. */
+/** The part of a request that a client needs to show its plan and start it. */
 export interface Startable {
   /** Workflow id. */
   readonly id: string;
-  /** As a question: `Remove worker-2 of zone03?`. */
+  /** Confirmation prompt, e.g. `Remove worker-2 of zone03?`. */
   readonly question: string;
   /** The plan as lines of text. */
   readonly plan: string;
-  /** What it removes that somebody may want: said before it begins, also where no approval is needed. */
+  /** Warning about data that the operation deletes. Shown before the start even if no approval is needed. */
   readonly takesAway?: string;
-  /** Of the plan: what runs later must bear the same. */
+  /** Hash of the plan. The operation runs only a plan with the same hash. */
   readonly hash: string;
-  /** @param wish id of the wish that starts it, by which one that is delivered twice is recognised */
-  start(client: Client, asker: Asker, wish?: string): Promise<WorkflowHandle>;
+  /** @param requestId idempotency key that identifies a request that is delivered twice */
+  start(client: Client, starter: Asker, requestId?: string): Promise<WorkflowHandle>;
 }
 
 export interface RequestedOperation<T extends OperationType> extends Omit<Startable, 'start'> {
   readonly type: T;
   readonly input: OwnInput<T>;
-  /** The plan for programs. */
+  /** The plan as printed by `--json`. */
   readonly document: object;
   /** The plan as SVG. */
   readonly picture?: () => string;
-  /** What comes of it where there is nothing to do: it need not be started. */
+  /** Set if there is nothing to do: the result to report instead of starting the operation. */
   readonly already?: ResultOf<T> | undefined;
-  /** An image that must be baked first; only then is it known what would be done. */
+  /** Set if an image must be baked first. `then` builds the final request from the bake's result. */
   readonly needs?: {
     readonly bake: OperationRequest<'BakeAmi'>;
     readonly then: (baked: ResultOf<'BakeAmi'>) => OperationRequest<T>;
   };
-  /** Puts in its place what the operation finds there. */
+  /** Uploads what the operation reads from the zone store. Runs just before the workflow starts. */
   provide?(): Promise<void>;
-  /** Says what its machines write, until it has ended. */
+  /** Streams the logs of the operation's machines until `ended` is aborted. */
   log?(ended: AbortSignal): Promise<void>;
-  /** What came of it, as a person reads it. */
+  /** Formats the result for the user. */
   done(result: ResultOf<T>): string;
 }
 
 export type OperationRequest<T extends OperationType = OperationType> = RequestedOperation<T> & Startable;
 
-/** The one way to start an operation: as its request says, for whoever asks. */
-export function operationRequest<T extends OperationType>(asked: RequestedOperation<T>): OperationRequest<T> {
-  // After a dot stands which run of a workflow is meant; a backup, whose name is one, may be in the id.
-  const request = { ...asked, id: asked.id.replaceAll('.', '-') };
+/** Adds `start` to a prepared operation. Every operation is started through this function. */
+export function operationRequest<T extends OperationType>(
+  prepared: RequestedOperation<T>,
+): OperationRequest<T> {
+  // In an operation id, a dot separates the workflow id from the run. Backup names contain dots, so replace them.
+  const request = { ...prepared, id: prepared.id.replaceAll('.', '-') };
   return {
     ...request,
-    start: async (client, asker, wish) => {
+    start: async (client, starter, requestId) => {
       await request.provide?.();
       const { startWorkflow } = await import('./start.ts');
-      return startWorkflow(client, request, asker, wish);
+      return startWorkflow(client, request, starter, requestId);
     },
   };
 }

@@ -1,14 +1,14 @@
 import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema, type RollOptions } from '../../domain/services/plan/roll.ts';
 
-/** How a roll goes about it, as people say it; durations in milliseconds. */
+/** Rollout settings as given on the command line. Durations are in milliseconds. */
 export interface RollFlags {
   readonly batch?: number | string;
-  /** How long the new ones must hold out before the old are forgotten. */
+  /** How long the new instances must stay healthy before the roll is committed. */
   readonly soak?: number;
-  /** How long each wait may take before it has failed. */
+  /** Timeout of each wait. */
   readonly giveUp?: number;
-  /** While the service is rolled already: to follow that roll, or to take it back and follow then. */
+  /** If the service is already being rolled: `queue` waits for that roll, `supersede` aborts it first. */
   readonly queue?: boolean;
   readonly supersede?: boolean;
 }

@@ -13,7 +13,7 @@ import { requestChange } from './service-change.ts';
 import type { Sources } from './sources.ts';
 
 export interface RollingUpdateOptions extends RollFlags {
-  /** Takes the service as this file has it; as it runs without one. */
+  /** Services file to take the spec from. Default: the running spec. */
   readonly file?: string;
   /** Each `<image>`, or `<container>=<image>`. */
   readonly image?: readonly string[];
@@ -21,86 +21,88 @@ export interface RollingUpdateOptions extends RollFlags {
 
 type Request = Promise<OperationRequest<'RollingServiceUpdate'>>;
 
-/** @throws {ClientError} when the zone has no such service, or nothing says to what it is rolled */
+/** @throws {ClientError} if the zone has no such service, or neither an image nor a file is given */
 export async function prepareRollingUpdate(
   sources: Sources,
   name: string,
   service: string,
-  wish: RollingUpdateOptions,
+  flags: RollingUpdateOptions,
 ): Request {
-  // What is wrong in the file is said first, whoever can be reached.
-  const file = await servicesOfFile(service, wish);
-  const ground = await readZoneState(sources.context, name, 'RollingServiceUpdate');
-  const recorded = mustKnow(ground.recorded, service, ground.zone);
-  refuseServiceCredentials(file ?? {}, ground.recorded, wish.file ?? '', sources.progress);
-  const given = file && endpointsIn(ground, file)[service];
-  const spec = withImages(service, given ?? recorded.spec, wish.image ?? []);
-  return requestChange(sources, ground, { service, spec }, wish);
+  // Validate the file first, so that its errors are reported even if AWS is unreachable.
+  const file = await servicesOfFile(service, flags);
+  const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
+  const recorded = mustKnow(zoneState.recorded, service, zoneState.zone);
+  refuseServiceCredentials(file ?? {}, zoneState.recorded, flags.file ?? '', sources.progress);
+  const given = file && endpointsIn(zoneState, file)[service];
+  const spec = withImages(service, given ?? recorded.spec, flags.image ?? []);
+  return requestChange(sources, zoneState, { service, spec }, flags);
 }
 
-/** New instances of the same specification. @throws {ClientError} when the zone has no such service */
+/** Plans replacing all instances without changing the spec. @throws {ClientError} if the zone has no such service */
 export async function prepareRestart(
   sources: Sources,
   name: string,
   service: string,
-  wish: RollFlags,
+  flags: RollFlags,
 ): Request {
-  const ground = await readZoneState(sources.context, name, 'RollingServiceUpdate');
-  const { spec } = mustKnow(ground.recorded, service, ground.zone);
-  return requestChange(sources, ground, { service, spec, restart: true }, wish);
+  const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
+  const { spec } = mustKnow(zoneState.recorded, service, zoneState.zone);
+  return requestChange(sources, zoneState, { service, spec, restart: true }, flags);
 }
 
 /**
- * Another number of the same instances.
+ * Plans a change of the number of instances.
  *
- * @param count as a person writes it: `all` or a number
- * @throws {InvalidInput} when it is neither
+ * @param count `all` or a number, as typed by the user
+ * @throws {InvalidInput} if `count` is neither
  */
 export async function prepareScale(
   sources: Sources,
   name: string,
   service: string,
   count: string,
-  wish: RollFlags,
+  flags: RollFlags,
 ): Request {
-  const ground = await readZoneState(sources.context, name, 'RollingServiceUpdate');
-  const { spec } = mustKnow(ground.recorded, service, ground.zone);
+  const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
+  const { spec } = mustKnow(zoneState.recorded, service, zoneState.zone);
   const { num_instances } = parse(
     serviceSchema.pick({ num_instances: true }),
     { num_instances: /^\d+$/.test(count) ? Number(count) : count },
     'the number of instances',
   );
-  // Evictions cannot leave more than there are.
-  const most = Number(num_instances) || Infinity;
+  // `min_available` cannot exceed the number of instances.
+  const maxInstances = Number(num_instances) || Infinity;
   const scaled = {
     ...spec,
     num_instances,
-    ...(typeof spec.min_available === 'number' ? { min_available: Math.min(spec.min_available, most) } : {}),
+    ...(typeof spec.min_available === 'number'
+      ? { min_available: Math.min(spec.min_available, maxInstances) }
+      : {}),
   };
-  return requestChange(sources, ground, { service, spec: scaled }, wish);
+  return requestChange(sources, zoneState, { service, spec: scaled }, flags);
 }
 
-/** @throws {ClientError} when there is no such revision */
+/** @throws {ClientError} if the revision does not exist */
 export async function prepareRollback(
   sources: Sources,
   name: string,
   service: string,
-  { to, ...wish }: RollFlags & { readonly to?: number },
+  { to, ...flags }: RollFlags & { readonly to?: number },
 ): Request {
-  const ground = await readZoneState(sources.context, name, 'RollingServiceUpdate');
-  const revisions = await readRevisions(sources.context, ground, service);
-  const { spec } = revisionBefore(revisions, ground, service, to);
-  return requestChange(sources, ground, { service, spec }, wish);
+  const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
+  const revisions = await readRevisions(sources.context, zoneState, service);
+  const { spec } = revisionBefore(revisions, zoneState, service, to);
+  return requestChange(sources, zoneState, { service, spec }, flags);
 }
 
-/** The service as a file has it; absent without one. */
+/** Reads the service from `--file`. Returns undefined if only `--image` is given. */
 async function servicesOfFile(
   service: string,
   { file, image }: RollingUpdateOptions,
 ): Promise<ServicesSpec | undefined> {
   if (file !== undefined) return { [service]: mustKnow(await readServices(file), service, `"${file}"`) };
   if (image !== undefined) return undefined;
-  throw new ClientError(EXIT.usage, `Cannot roll "${service}": nothing says to what`, {
-    expectation: '--image or --file; "service restart" replaces instances by the same',
+  throw new ClientError(EXIT.usage, `Cannot roll "${service}": no image or file is specified`, {
+    expectation: '--image or --file; use "service restart" to replace instances without a change',
   });
 }

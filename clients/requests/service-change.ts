@@ -1,4 +1,4 @@
-/** What `service roll`, `restart`, `scale` and `rollback` come to: one service is brought to a specification. */
+/** Shared by `service roll`, `restart`, `scale` and `rollback`: plans the change of one service to a given spec. */
 import {
   changeRequest,
   changeText,
@@ -19,23 +19,23 @@ import { withOldChangeFields } from '../terminal/deprecated-fields.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
-/** What was recorded is changed as it is: files alone are judged by the rules of this version. */
+/** Does not revalidate a recorded spec: this release's validation rules apply only to files. */
 export async function requestChange(
   sources: Sources,
-  ground: ZoneState,
+  zoneState: ZoneState,
   wanted: Omit<DesiredService, 'options'>,
-  how: RollFlags,
+  flags: RollFlags,
 ): Promise<Request> {
   const { context } = sources;
-  const { zone, domain, environment, recorded } = ground;
+  const { zone, domain, environment, recorded } = zoneState;
   const { service } = wanted;
-  const options = rollOptionsOf(how);
-  const services = withRegistrations(ground, { [service]: wanted.spec });
-  const given = await withSecretVersions(context, services, `service "${service}"`);
-  const wish = { ...wanted, options, spec: given[service] ?? wanted.spec };
-  const plan = mustChange(changeRequest(ground, wish, recorded[service]));
+  const options = rollOptionsOf(flags);
+  const services = withRegistrations(zoneState, { [service]: wanted.spec });
+  const versioned = await withSecretVersions(context, services, `service "${service}"`);
+  const desired = { ...wanted, options, spec: versioned[service] ?? wanted.spec };
+  const plan = mustChange(changeRequest(zoneState, desired, recorded[service]));
   mustBeFree(zone, { [service]: plan.definition }, definitionsOf(recorded));
-  const notes = withoutHandler(service, wish.spec);
+  const notes = withoutHandler(service, desired.spec);
   const request = operationRequest({
     type: 'RollingServiceUpdate',
     id: `roll-${zone}-${service}`,
@@ -43,25 +43,27 @@ export async function requestChange(
     plan: [changeText(plan, recorded[service]?.spec), ...notes.map((line) => `note: ${line}`)].join('\n'),
     document: { plan: withOldChangeFields(plan), notes, hash: plan.hash },
     hash: plan.hash,
-    input: { environment, zone, bucket: context.store.bucket, ...wish },
+    input: { environment, zone, bucket: context.store.bucket, ...desired },
     done: rolledText,
   });
-  return how.queue || how.supersede ? behindOther(sources, ground, request, wish, how) : request;
+  return flags.queue || flags.supersede
+    ? queueBehindRunningRoll(sources, zoneState, request, desired, flags)
+    : request;
 }
 
-/** The same request behind the roll that is at work, where one is. */
-async function behindOther(
+/** Queues the request behind the service's running roll. Returns it unchanged if no roll is running. */
+async function queueBehindRunningRoll(
   { temporal, progress }: Sources,
   { zone, recorded }: ZoneState,
   request: Request,
-  wish: DesiredService,
+  desired: DesiredService,
   { supersede = false }: RollFlags,
 ): Promise<Request> {
   const { rollAtWork, superseding } = await import('./concurrent-roll.ts');
   const first = await rollAtWork(await temporal(), request.id);
   if (first === undefined) return request;
-  const { service, spec } = wish;
-  const hash = queuedChangeHash(zone, wish);
+  const { service, spec } = desired;
+  const hash = queuedChangeHash(zone, desired);
   const images = spec.containers.map(({ image }) => image).join(', ') || 'its unit';
   const queued = operationRequest({
     ...request,
@@ -69,14 +71,14 @@ async function behindOther(
     hash,
     input: { ...request.input, queued: true },
     plan: [
-      `${service}: ${spec.num_instances} instances of ${images}, once ${first.id} ${supersede ? 'is taken back' : 'has ended'}`,
+      `${service}: ${spec.num_instances} instances of ${images}, once ${first.id} ${supersede ? 'is rolled back' : 'has ended'}`,
       ...changesText(recorded[service]?.spec, spec).map((line) => `  ${line}`),
-      'which instances start and stop follows from what runs then',
+      'the instances to start and stop are determined at that time',
     ].join('\n'),
-    document: { wish, after: first.id, supersede, hash },
+    document: { wish: desired, after: first.id, supersede, hash },
   });
   return supersede ? superseding(queued, first, progress) : queued;
 }
 
 const rolledText = ({ instances, stopped, cut }: ResultOf<'RollingServiceUpdate'>): string =>
-  `${instances} serve; ${stopped === '' ? 'none had to stop' : `${stopped} stopped`}${cut.length > 0 ? `; connections were cut at ${cut.join(', ')}` : ''}`;
+  `${instances} serving; ${stopped === '' ? 'none had to stop' : `${stopped} stopped`}${cut.length > 0 ? `; connections were cut at ${cut.join(', ')}` : ''}`;

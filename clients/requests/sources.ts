@@ -2,10 +2,10 @@ import type { Client } from '@temporalio/client';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
 
-/** Where a request finds out what its operation would do. */
+/** The dependencies needed to prepare an operation request. */
 export interface Sources {
   readonly context: ZonewrightContext;
-  /** Connects when it is first asked for: what can be refused without it, is. */
+  /** Connects on first use, so that invalid requests are rejected without a Temporal connection. */
   readonly temporal: () => Promise<Client>;
   readonly tool: ToolResolver;
   readonly progress: (line: string) => void;

@@ -1,24 +1,24 @@
-/** Options that every operation can be started with, from wherever: each is written here and nowhere else. */
+/** The options that every operation accepts, defined once for the CLI and Slack. */
 import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import type { operationInput } from '../../domain/operations/row.ts';
 import { durationMs } from '../duration.ts';
 
-/** What every operation's input may begin with. */
+/** The input fields common to all operations. */
 type StartFields = Partial<z.input<typeof operationInput>>;
 
-/** Who starts an operation, and how. */
+/** The user who starts an operation, and their start options. */
 export type Asker = StartFields & Pick<z.input<typeof operationInput>, 'actor'>;
 
 interface StartOption {
-  /** As it stands after `--`. */
+  /** Option name without the leading `--`. */
   readonly name: string;
-  /** What follows it; nothing after a switch. */
+  /** Placeholder of the value in help text. Absent for a boolean flag. */
   readonly value?: string;
   readonly about: string;
   readonly expected?: string;
-  /** Its part of the operation's input; undefined where the value is not as expected. */
+  /** Converts the value to input fields. Returns undefined if the value is invalid. */
   readonly input: (value: string) => StartFields | undefined;
 }
 
@@ -28,23 +28,23 @@ export const START_OPTIONS: readonly StartOption[] = [
   {
     name: 'reason',
     value: '<text>',
-    about: 'why; kept in the record',
+    about: 'reason for the operation, saved in its record',
     input: (reason) => ({ reason }),
   },
   {
     name: 'if-free',
-    about: 'be refused when another operation holds the zone, instead of standing in line',
+    about: 'fail instead of queueing if another operation holds the zone lock',
     input: () => ({ whenHeld: 'refuse' }),
   },
   {
     name: 'ask',
-    about: 'let the operation ask for the approval of its plan: "op approve" or a button in Slack gives it',
+    about: 'start the operation and wait for approval of its plan by "op approve" or in Slack',
     input: () => ({ approvedPlan: undefined }),
   },
   {
     name: 'on-failure',
     value: '<what>',
-    about: 'what to do when a step fails, without asking anybody: roll-back or keep',
+    about: 'what to do when a step fails, instead of asking: roll-back or keep',
     expected: `one of ${ON_FAILURE.join(', ')}`,
     input: (text) => {
       const onFailure = ON_FAILURE.find((one) => one === text);
@@ -54,7 +54,7 @@ export const START_OPTIONS: readonly StartOption[] = [
   {
     name: 'question-deadline',
     value: '<duration>',
-    about: 'how long a question waits for an answer before its default is taken, e.g. 2h',
+    about: 'how long a question waits for an answer before its default applies, e.g. 2h',
     expected: 'a duration, e.g. 30s, 10m, 2h',
     input: (text) => {
       const questionDeadlineMs = durationMs(text);
@@ -64,20 +64,25 @@ export const START_OPTIONS: readonly StartOption[] = [
 ];
 
 /**
- * What these options make of an operation's input.
+ * Converts start options to operation input fields.
  *
- * @param given text that follows an option, by its name; `true` for a switch
- * @throws {InvalidInput} naming each wrong one with what was expected
+ * @param given returns an option's value by name; `'true'` for a boolean flag
+ * @throws {InvalidInput} listing every invalid option
  */
 export function startFields(given: (name: string) => string | undefined): StartFields {
   const issues: InputIssue[] = [];
   const fields: StartFields = {};
-  for (const { name, value: takes, expected = 'nothing: it is a switch', input } of START_OPTIONS) {
+  for (const {
+    name,
+    value: placeholder,
+    expected = 'no value, because it is a flag',
+    input,
+  } of START_OPTIONS) {
     const value = given(name);
     if (value === undefined) continue;
-    const own = takes === undefined && value !== 'true' ? undefined : input(value);
-    if (own === undefined) issues.push({ path: `--${name}`, value, expected });
-    Object.assign(fields, own);
+    const parsed = placeholder === undefined && value !== 'true' ? undefined : input(value);
+    if (parsed === undefined) issues.push({ path: `--${name}`, value, expected });
+    Object.assign(fields, parsed);
   }
   const tooLong = inputLimitIssue(fields);
   if (tooLong !== undefined) issues.push({ ...tooLong, path: `--${tooLong.path}` });

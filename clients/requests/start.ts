@@ -15,19 +15,19 @@ interface Start {
 }
 
 /**
- * Starts an operation. Who asks for it approves its plan by doing so, unless they leave that to others.
+ * Starts an operation's workflow. Starting it approves the plan, unless `--ask` defers the approval.
  *
- * @throws {ClientError} refused, when one of this id is running that is not shared
+ * @throws {ClientError} if an operation with this id is already running and its type does not share runs
  */
 export async function startWorkflow(
   client: Client,
   { type, id, hash, input }: Start,
-  asker: Asker,
-  wish?: string,
+  requester: Asker,
+  requestId?: string,
 ): Promise<WorkflowHandle> {
   const { approval, again, summary } = operations[type];
-  if (!approval && 'approvedPlan' in asker) {
-    throw new ClientError(EXIT.usage, `Cannot let "${id}" ask: ${type} needs no approval`);
+  if (!approval && 'approvedPlan' in requester) {
+    throw new ClientError(EXIT.usage, `Cannot use --ask with "${id}": ${type} needs no approval`);
   }
   try {
     return await client.workflow.start(type, {
@@ -35,24 +35,28 @@ export async function startWorkflow(
       workflowId: id,
       // So that `op list --zone` and `--actor` find it before a worker has picked it up.
       searchAttributes: {
-        [SEARCH_ATTRIBUTES.actor]: [asker.actor],
+        [SEARCH_ATTRIBUTES.actor]: [requester.actor],
         ...('zone' in input && typeof input.zone === 'string' && { [SEARCH_ATTRIBUTES.zone]: [input.zone] }),
       },
       workflowIdConflictPolicy: again === 'shares' ? 'USE_EXISTING' : 'FAIL',
-      // What the Temporal UI shows of it beside its history.
+      // Shown in the Temporal UI next to the history.
       staticSummary: summary,
-      staticDetails: detailsOf(asker),
-      ...(wish === undefined ? {} : { memo: { request: wish } }),
-      args: [{ ...input, ...(approval ? { approvedPlan: hash } : {}), ...withRedactedReason(asker) }],
+      staticDetails: detailsOf(requester),
+      ...(requestId === undefined ? {} : { memo: { request: requestId } }),
+      args: [{ ...input, ...(approval ? { approvedPlan: hash } : {}), ...withRedactedReason(requester) }],
     });
   } catch (error) {
     if (!(error instanceof WorkflowExecutionAlreadyStartedError)) throw error;
-    throw new ClientError(EXIT.refused, `Cannot start "${id}": an operation of this id is running`, {
-      expectation: `none; look at it with "zonewright op show ${id}"`,
-    });
+    throw new ClientError(
+      EXIT.refused,
+      `Cannot start "${id}": an operation with this id is already running`,
+      {
+        expectation: `no running operation with this id; inspect it with "zonewright op show ${id}"`,
+      },
+    );
   }
 }
 
-/** Who asked and why, as Markdown. */
-const detailsOf = (asker: Asker): string =>
-  escapeMarkdown(`started by ${personName(asker)}${reasonSuffix(asker.reason)}`);
+/** Who started the operation and why, as Markdown. */
+const detailsOf = (requester: Asker): string =>
+  escapeMarkdown(`started by ${personName(requester)}${reasonSuffix(requester.reason)}`);

@@ -1,4 +1,4 @@
-/** The plan of an update for people: as a diff, and as a picture. */
+/** Renders the plan of a zone update as text and as data for its diagram. */
 import { monthlyCosts, type Costs, type PriceList } from '../../domain/costs.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { slotAddress } from '../../domain/zone/layout/addresses.ts';
@@ -14,12 +14,12 @@ import type { Fate } from '../pictures/plan.ts';
 import { quotasText, type QuotaUse } from '../quotas.ts';
 import { table } from '../terminal/output.ts';
 
-/** What an update means beside its plan; the hash has none of it. */
+/** Effects of an update that are shown with the plan but are not part of its hash. */
 export interface Consequences {
-  /** A month. */
+  /** Monthly costs. */
   readonly costs: { readonly before: Costs; readonly after: Costs };
   readonly quotas: readonly QuotaUse[];
-  /** Those whose machines are drained. */
+  /** Services that run on machines that will be drained. */
   readonly services: readonly string[];
 }
 
@@ -36,7 +36,7 @@ export function updateText(
     ...(plan.tags === undefined ? [] : [`tags: ${labelsText(plan.tags)}`]),
     ...plan.labels.map(({ machine, labels }) => `labels of ${machine}: ${labelsText(labels)}`),
     ...rules.flatMap((one) => [
-      one.kind === 'load-balancer' ? 'ports of its load balancer:' : `rules of ${one.owner.role}s:`,
+      one.kind === 'load-balancer' ? 'load balancer ports:' : `security group rules of ${one.owner.role}s:`,
       ...ruleChanges(one).map((line) => `  ${line}`),
     ]),
     ...(moves.length === 0
@@ -44,13 +44,15 @@ export function updateText(
       : [
           table(
             ['', 'machine', 'becomes', 'was'],
-            moves.map((move) => [...moveRow(move), formerOf(manifest, move)]),
+            moves.map((move) => [...moveRow(move), describeOldMachine(manifest, move)]),
           ),
-          `costs a month: ${about(costs.before)} now, ${about(costs.after)} then`,
+          `monthly cost: ${approximateCost(costs.before)} now, ${approximateCost(costs.after)} after the update`,
         ]),
     ...(quotas.length === 0 ? [] : [`quotas: with these machines ${quotasText(quotas)}`]),
-    ...(services.length === 0 ? [] : [`drains machines of services: ${services.join(', ')}`]),
-    ...(moves.some(({ remove }) => remove) ? ['cannot be undone: machines that go are terminated'] : []),
+    ...(services.length === 0 ? [] : [`services on drained machines: ${services.join(', ')}`]),
+    ...(moves.some(({ remove }) => remove)
+      ? ['cannot be undone: removed and replaced machines are terminated']
+      : []),
   ].join('\n');
 }
 
@@ -58,10 +60,8 @@ function moveRow({ join, remove, inSlot }: UpdateMove): string[] {
   if (join === undefined) return ['−', remove?.machine ?? '', 'is removed'];
   const { name, instanceType, availabilityZone } = join.machine;
   const how = `${instanceType} in ${availabilityZone}, image ${join.imageId}`;
-  if (remove && inSlot) return ['±', name, `another machine, ${how}, ${takenOverText(remove, inSlot)}`];
-  return remove === undefined
-    ? ['+', name, how]
-    : ['±', remove.machine, `gives its place to ${name}: ${how}`];
+  if (remove && inSlot) return ['±', name, `a new machine, ${how}, ${takenOverText(remove, inSlot)}`];
+  return remove === undefined ? ['+', name, how] : ['±', remove.machine, `is replaced by ${name}: ${how}`];
 }
 
 const instancesOf = ({ made }: ZoneManifest) =>
@@ -71,15 +71,15 @@ const instancesOf = ({ made }: ZoneManifest) =>
     ),
   );
 
-/** Why it is replaced. */
-function formerOf(manifest: ZoneManifest, { join, remove }: UpdateMove): string {
+/** Describes how the old machine differs from its replacement. */
+function describeOldMachine(manifest: ZoneManifest, { join, remove }: UpdateMove): string {
   const was = instancesOf(manifest).get(remove?.machine ?? '');
   if (was === undefined || join === undefined) return was?.instanceType ?? '';
   const other = [
     ...(was.instanceType === join.machine.instanceType ? [] : [was.instanceType]),
     ...(was.imageId === join.imageId ? [] : [was.imageId]),
   ];
-  return other.join(', ') || 'of another pool, or with other disks or tenancy';
+  return other.join(', ') || 'different pool, disks or tenancy';
 }
 
 export function costsOf(
@@ -87,15 +87,15 @@ export function costsOf(
   { made, region }: ZoneManifest,
   prices: PriceList,
 ): Consequences['costs'] {
-  const going = new Set(moves.flatMap(({ remove }) => remove?.parts.map(({ step }) => step) ?? []));
+  const removedSteps = new Set(moves.flatMap(({ remove }) => remove?.parts.map(({ step }) => step) ?? []));
   const then = [
-    ...made.filter(({ step }) => !going.has(step)),
+    ...made.filter(({ step }) => !removedSteps.has(step)),
     ...moves.flatMap(({ join }) => join?.steps ?? []),
   ];
   return { before: monthlyCosts(made, region, prices), after: monthlyCosts(then, region, prices) };
 }
 
-const about = ({ monthly, unpriced }: Costs): string =>
+const approximateCost = ({ monthly, unpriced }: Costs): string =>
   monthly === null
     ? 'unknown'
     : `about $${Math.round(monthly)}${unpriced.length > 0 ? ` without ${unpriced.join(' and ')}` : ''}`;
@@ -105,10 +105,10 @@ export function fatesOf({ moves, labels }: UpdatePlan, manifest: ZoneManifest): 
   for (const [name, { instanceType }] of instancesOf(manifest)) {
     const { role = 'worker', slot = 0 } = machineNamed(name) ?? {};
     const stays = labels.some(({ machine }) => machine === name) ? 'labelled' : 'stays';
-    const goes = moves.some(({ remove }) => remove?.machine === name);
+    const isRemoved = moves.some(({ remove }) => remove?.machine === name);
     fates.set(name, [
       { name, instanceType, ...slotAddress(addressesOf(manifest.spec), role, slot) },
-      goes ? 'deleted' : stays,
+      isRemoved ? 'deleted' : stays,
     ]);
   }
   for (const { machine } of moves.flatMap(({ join = [] }) => join))
@@ -116,20 +116,21 @@ export function fatesOf({ moves, labels }: UpdatePlan, manifest: ZoneManifest): 
   return [...fates.values()];
 }
 
-/** What a slot keeps, and what the zone is without meanwhile. */
+/** Describes what an in-slot replacement keeps, and what is unavailable while it runs. */
 export function takenOverText(
   { role }: ReplacePlan['remove'],
   { directors, borders }: NonNullable<ReplacePlan['inSlot']>,
 ): string {
-  if (role === 'worker') return 'with its address and its data; the zone has a worker less meanwhile';
+  if (role === 'worker')
+    return 'keeping its address and data; the zone has one worker node fewer during the replacement';
   if (role === 'border') {
     const meanwhile =
       borders === 1
-        ? 'until that serves nobody reaches the zone, since there is no other border'
-        : 'names lead to the other borders meanwhile';
-    return `with its addresses, without the metrics and logs that it has kept; ${meanwhile}`;
+        ? 'the zone is unreachable until the new border is ready, because it is the only border'
+        : 'DNS points at the other borders during the replacement';
+    return `keeping its addresses but losing its stored metrics and logs; ${meanwhile}`;
   }
   return directors === 1
-    ? 'with its address and its data; until that serves the API of the zone does not answer, since there is no other director'
-    : 'with its address and its data, while the other directors serve';
+    ? 'keeping its address and data; the Kubernetes API is down until the new director is ready, because it is the only director'
+    : 'keeping its address and data; the other directors keep serving';
 }

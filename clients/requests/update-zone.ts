@@ -2,7 +2,7 @@ import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { isSame } from '../../domain/same.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import { zoneName } from '../../domain/zone/spec/spec.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/zone/operations/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../zones/find-zone.ts';
@@ -19,7 +19,7 @@ import { sendRecipeForHosts } from '../images/request-bake.ts';
 import { readPrices } from '../prices.ts';
 import { costsOf, fatesOf, updateText, type Consequences } from './update-plan.ts';
 
-/** @throws {InvalidInput} naming what is wrong in the file, or cannot be changed */
+/** @throws {InvalidInput} if the zone file is invalid or changes an immutable field */
 export async function prepareUpdateZone(
   sources: Sources,
   file: string,
@@ -33,7 +33,7 @@ export async function prepareUpdateZone(
   await mustHaveBordersFor(context, manifest, { type: 'UpdateZone' });
   const prices = await readPrices(context.prices);
   return withAws(context, async (aws) => {
-    // A recipe makes another image with each release, and nobody who wants a worker more wants all of them anew.
+    // A recipe yields a new image with each release. Keep the current image, so that adding a node does not replace all.
     const found =
       !image && isSame(spec.image, manifest.spec.image)
         ? undefined
@@ -51,34 +51,34 @@ export async function prepareUpdateZone(
     const provide = () => sendRecipeForHosts(context, spec, found?.bake);
     const request = (id: string, plan = planned(id)) =>
       requestOf(manifest, { spec, imageId: id }, plan, context.store.bucket, consequences, provide);
-    const asked = request(imageId, update);
-    if (found?.bake === undefined || found.imageId !== undefined) return asked;
+    const initial = request(imageId, update);
+    if (found?.bake === undefined || found.imageId !== undefined) return initial;
     const bake = bakeRequest(sources, found.bake);
-    const plan = asked.plan.replaceAll(UNBAKED, `to be baked first (${bake.id})`);
-    return { ...asked, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
+    const plan = initial.plan.replaceAll(UNBAKED, `to be baked first (${bake.id})`);
+    return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
   });
 }
 
-/** Machines more that the zone has in the end; where there are none, the first worker that comes before its predecessor goes. */
+/** The joins that need quota: the net additions or, if there are none, the first surge worker node. */
 function addedBy({ moves }: UpdatePlan): JoinPlan[] {
   const more = moves.flatMap(({ join, remove }) => (join && !remove ? [join] : []));
   const surge = moves.flatMap(({ join }) => (join?.machine.role === 'worker' ? [join] : [])).slice(0, 1);
   return (more.length > 0 ? more : surge).slice(moves.filter(({ join }) => !join).length);
 }
 
-/** Services on workers that go; one that an earlier version has placed nowhere may be on any. */
+/** Services on worker nodes that will be removed. A service without a recorded placement may be on any node. */
 async function drainedBy(
   { moves }: UpdatePlan,
   aws: AwsClients,
   bucket: string,
   manifest: ZoneManifest,
 ): Promise<string[]> {
-  const going = moves.flatMap(({ remove }) => (remove?.role === 'worker' ? [remove.machine] : []));
-  if (going.length === 0) return [];
+  const removedWorkers = moves.flatMap(({ remove }) => (remove?.role === 'worker' ? [remove.machine] : []));
+  if (removedWorkers.length === 0) return [];
   const { readZoneStateIn } = await import('../services/zone-state.ts');
   const { recorded } = await readZoneStateIn(aws, bucket, manifest);
   return Object.entries(recorded).flatMap(([service, { placement }]) =>
-    placement === undefined || going.some((machine) => machine in placement.nodes) ? [service] : [],
+    placement === undefined || removedWorkers.some((machine) => machine in placement.nodes) ? [service] : [],
   );
 }
 
@@ -98,12 +98,12 @@ function requestOf(
 ): OperationRequest<'UpdateZone'> {
   const { zone, environment, domain } = manifest;
   const { rules, moves, hash } = plan;
-  const isSo =
+  const hasNoResourceChanges =
     rules.length + moves.length + plan.labels.length === 0 && (plan.watch ?? plan.tags) === undefined;
-  const machines = isSo
-    ? `${domain} is as the file says, by its manifest; "zonewright zone drift ${zone}" compares that with what is there`
+  const machines = hasNoResourceChanges
+    ? `${domain} needs no changes: its manifest matches the file; "zonewright zone drift ${zone}" compares the manifest with AWS`
     : updateText(plan, manifest, consequences);
-  const isDone = isSo && isSame(manifest.spec, wanted.spec);
+  const isDone = hasNoResourceChanges && isSame(manifest.spec, wanted.spec);
   return operationRequest({
     type: 'UpdateZone',
     id: `update-${zone}`,
@@ -116,7 +116,7 @@ function requestOf(
     provide,
     ...(isDone ? { already: { zone, joined: [], removed: [] } } : {}),
     done: ({ joined, removed }) =>
-      `${domain} is as its file says; joined: ${namesOf(joined)}; gone: ${namesOf(removed)}`,
+      `${domain} matches its file; joined: ${namesOf(joined)}; removed: ${namesOf(removed)}`,
   });
 }
 

@@ -23,9 +23,9 @@ import type { Sources } from './sources.ts';
 import { clusterMadeIn, endingLines } from './zone-ending.ts';
 
 export interface UpgradeOptions {
-  /** The new zone; without it as the old one. */
+  /** Zone file of the new zone. Default: the old zone's spec. */
   readonly file?: string;
-  /** Id of an image that it has instead of its file's. */
+  /** AMI id that overrides the image in the spec. */
   readonly image?: string;
   /** Milliseconds. */
   readonly soak?: number;
@@ -33,9 +33,9 @@ export interface UpgradeOptions {
 }
 
 const SOAK_MS = 10 * 60_000;
-const LOOKS = 3;
+const VOLUME_QUERY_ATTEMPTS = 3;
 
-/** @throws {InvalidInput} or {ZonewrightError} `Conflict`, before anything is made, where the new zone cannot take the place */
+/** @throws {InvalidInput} or {ZonewrightError} `Conflict` if the new zone cannot replace the old one */
 export async function prepareUpgradeZone(
   sources: Sources,
   name: string,
@@ -45,33 +45,39 @@ export async function prepareUpgradeZone(
   const { bucket } = context.store;
   const manifest = await activeZone(name, context);
   const free = await withAws(context, (aws) => firstFree(context, aws));
-  const where = file ?? `a zone like ${manifest.zone}`;
+  const where = file ?? `a copy of ${manifest.zone}`;
   const read = await wantedZone(manifest, free, { file, image });
   if (read.spec.zone === manifest.spec.zone) {
-    const expected = `another number than that of the zone that is replaced; ${free} is free`;
+    const expected = `a number other than that of the zone being replaced; ${free} is free`;
     throw new InvalidInput(where, [{ path: 'zone', value: read.spec.zone, expected }]);
   }
   const creation = await requestCreation(sources, read, where);
-  const inCluster = await (loseVolumes ? clusterMadeIn : mustLoseNothing)(sources, manifest.zone);
+  const inCluster = await (loseVolumes ? clusterMadeIn : assertNoVolumeIsLost)(sources, manifest.zone);
   const old = await withAws(context, async (aws): Promise<UpgradeState & Seen> => {
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await recordSetsOf(aws, hostedZoneId);
-    const led = await namesLedTo(aws, context, manifest);
-    return { manifest, ground: await readZoneStateIn(aws, bucket, manifest), sets, led, inCluster };
+    const dnsRecords = await namesLedTo(aws, context, manifest);
+    return {
+      manifest,
+      ground: await readZoneStateIn(aws, bucket, manifest),
+      sets,
+      led: dnsRecords,
+      inCluster,
+    };
   });
   const { names = [] } = context.environment;
-  const wish = { bucket, names, soakMs: soak, loseVolumes };
-  const request = requestOf(old, creation, wish);
+  const settings = { bucket, names, soakMs: soak, loseVolumes };
+  const request = requestOf(old, creation, settings);
   if (creation.needs === undefined) return request;
   const { bake, then } = creation.needs;
   return {
     ...request,
     question: creation.question,
-    needs: { bake, then: (baked) => requestOf(old, then(baked), wish) },
+    needs: { bake, then: (baked) => requestOf(old, then(baked), settings) },
   };
 }
 
-type Wish = Pick<OperationRequest<'UpgradeZone'>['input'], 'bucket' | 'loseVolumes'> & {
+type UpgradeSettings = Pick<OperationRequest<'UpgradeZone'>['input'], 'bucket' | 'loseVolumes'> & {
   readonly names: readonly string[];
   readonly soakMs: number;
 };
@@ -79,53 +85,53 @@ type Wish = Pick<OperationRequest<'UpgradeZone'>['input'], 'bucket' | 'loseVolum
 function requestOf(
   old: UpgradeState & Seen,
   creation: OperationRequest<'CreateZone'>,
-  wish: Wish,
+  settings: UpgradeSettings,
 ): OperationRequest<'UpgradeZone'> {
   const { zone, domain, environment } = old.manifest;
   const { spec, facts } = creation.input;
   const given = { spec: zoneSpecSchema.parse(spec), facts: zoneFactsSchema.parse(facts) };
-  const plan = planUpgrade(old, { ...given, ...wish }, nodeUserData);
-  const going = goingIn(old.manifest);
+  const plan = planUpgrade(old, { ...given, ...settings }, nodeUserData);
+  const deletions = goingIn(old.manifest);
   return operationRequest({
     type: 'UpgradeZone',
     id: `upgrade-${zone}`,
-    question: `Put ${plan.domain} in the place of ${domain}?`,
+    question: `Replace ${domain} with ${plan.domain}?`,
     plan: [
       creation.plan.trimEnd(),
       changesText(plan, environment, old),
-      `Then, once somebody approves it, ${domain} is destroyed with its ${going.flat().length} parts:\n${goingText(going)}`,
+      `Then, after a separate approval, ${domain} and its ${deletions.flat().length} resources are destroyed:\n${goingText(deletions)}`,
       endingLines(old.manifest, plan.services, old.inCluster).join('\n'),
       `${domain} → ${plan.domain}, plan ${plan.hash.slice(0, 12)}`,
     ].join('\n\n'),
     document: {
       ...plan,
       creation: creation.document,
-      destroys: going,
+      destroys: deletions,
       notMoved: notMoved(plan, old.led),
       inCluster: old.inCluster ?? null,
     },
     ...(creation.picture && { picture: creation.picture }),
     hash: plan.hash,
-    input: { environment, zone, ...given, ...wish, names: [...wish.names] },
+    input: { environment, zone, ...given, ...settings, names: [...settings.names] },
     provide: async () => creation.provide?.(),
     done: upgradedText,
   });
 }
 
-/** The zone's own file or the old zone's specification, each with the image that was asked for. */
+/** The new zone's spec: from the file or copied from the old zone, with `--image` applied. */
 async function wantedZone(
   { zone, spec }: ZoneManifest,
   free: number,
   { file, image }: { readonly file: string | undefined; readonly image: string | undefined },
 ): Promise<ReadZoneSpec> {
   if (file === undefined && image === undefined)
-    throw new ClientError(EXIT.usage, `Cannot upgrade zone "${zone}": nothing says to what`, {
-      expectation: '--file with the new zone, or --image for one like the old with another image',
+    throw new ClientError(EXIT.usage, `Cannot upgrade zone "${zone}": no image or file is specified`, {
+      expectation: '--file with the new zone, or --image to copy the old zone with another image',
     });
   if (file === undefined && spec.resources !== undefined)
     throw new ClientError(
       EXIT.usage,
-      `Cannot make a zone like "${zone}": only its file leads to its initial resources`,
+      `Cannot copy zone "${zone}": its initial resources can only be found through a zone file`,
       {
         expectation: '--file with the new zone',
       },
@@ -133,9 +139,9 @@ async function wantedZone(
   if (file === undefined && spec.network.cidr !== undefined)
     throw new ClientError(
       EXIT.usage,
-      `Cannot make a zone like "${zone}": two zones cannot both have the range ${spec.network.cidr}`,
+      `Cannot copy zone "${zone}": two zones cannot both have the range ${spec.network.cidr}`,
       {
-        expectation: '--file with the new zone, which has another network.cidr',
+        expectation: '--file with the new zone and a different network.cidr',
       },
     );
   const read =
@@ -144,64 +150,67 @@ async function wantedZone(
   return { spec: parse(zoneSpecSchema, { ...read.spec, image: { id: image } }, '--image') };
 }
 
-async function mustLoseNothing(sources: Sources, zone: string): Promise<ClusterMade> {
+async function assertNoVolumeIsLost(sources: Sources, zone: string): Promise<ClusterMade> {
   const client = await sources.temporal();
-  // A busy worker may be silent for a moment, and nobody shall say so lightly that volumes may be lost.
-  for (let look = 0; look < LOOKS; look++) {
-    const made = await lookAtClusterMade(client, zone);
-    if (made === undefined) continue;
-    mustBeRecreatable(zone, made);
-    return made;
+  // A busy Temporal worker may miss a query. Retry before suggesting --lose-volumes.
+  for (let attempt = 0; attempt < VOLUME_QUERY_ATTEMPTS; attempt++) {
+    const clusterResources = await lookAtClusterMade(client, zone);
+    if (clusterResources === undefined) continue;
+    mustBeRecreatable(zone, clusterResources);
+    return clusterResources;
   }
   throw new ClientError(
     EXIT.refused,
-    `Cannot tell which volumes "${zone}" has: its worker is silent, or of an earlier version`,
+    `Cannot list the volumes of "${zone}": its Temporal worker is not responding or runs an older release`,
     {
-      expectation: 'an answer, or --lose-volumes',
+      expectation: 'a response from the worker, or --lose-volumes',
     },
   );
 }
 
-// What the plan of an upgrade says between the zone that is made and the one that goes, and what came of it.
-
-/** What is looked up in the old zone for people alone: it may change meanwhile, and is no part of the plan's hash. */
+/** State of the old zone that is only displayed. It can change at any time, so it is not part of the plan's hash. */
 export interface Seen {
   readonly led: StillLed;
-  /** Undefined where nobody could tell. */
+  /** Undefined if the zone did not respond. */
   readonly inCluster: ClusterMade | undefined;
 }
 
-/** Names that lead to the old zone, and that somebody else has to move. */
+/** DNS names that point at the old zone and that the user must move manually. */
 const notMoved = (plan: UpgradePlan, { names }: StillLed): string[] =>
   names.filter((name) => !plan.names.includes(name));
 
-/** What moves to the new zone, and what does not. */
-function changesText(plan: UpgradePlan, environment: string, { led, inCluster }: Seen): string {
+/** Describes what moves to the new zone and what does not. */
+function changesText(plan: UpgradePlan, environment: string, { led: dnsRecords, inCluster }: Seen): string {
   const { zone, domain, services, soakMs } = plan;
-  const stay = notMoved(plan, led);
-  const lost = inCluster === undefined ? `whichever ${zone} has; nobody there says which` : inCluster.kept;
+  const stay = notMoved(plan, dnsRecords);
+  const lost =
+    inCluster === undefined
+      ? `all volumes of ${zone} (the zone did not respond with a list)`
+      : inCluster.kept;
   return [
     services.length === 0
       ? `Services: ${zone} runs none`
-      : `Services: as they run in ${zone} then: ${services.join(', ')}`,
-    `Names: ${namesText(plan, environment, led)}`,
+      : `Services: copied from ${zone} as they run at that time: ${services.join(', ')}`,
+    `DNS: ${namesText(plan, environment, dnsRecords)}`,
     ...(stay.length === 0
       ? []
       : [
-          `Not moved: ${stay.join(', ')}; lead them to border.${domain} once it serves: until then ${zone} is not destroyed`,
+          `Not moved: ${stay.join(', ')}; point them at border.${domain} once it is serving; ${zone} is not destroyed until then`,
         ]),
-    ...(lost === undefined ? [] : [`Volumes: given up by --lose-volumes: ${lost}`]),
-    `Watched: for ${duration(soakMs)}; until ${zone} is being destroyed, an abort goes back`,
+    ...(lost === undefined ? [] : [`Volumes: abandoned because of --lose-volumes: ${lost}`]),
+    `Soak: ${duration(soakMs)}; an abort rolls back until the destruction of ${zone} starts`,
   ].join('\n');
 }
 
-function namesText({ zone, to, names }: UpgradePlan, environment: string, led: StillLed): string {
-  if (names.length > 0) return `${names.join(', ')} lead to ${to}, no longer to ${zone}`;
-  return `none is moved: ${unseenText(zone, led) ?? `*.${environment} is not led to border.${zone}.${environment}`}`;
+function namesText({ zone, to, names }: UpgradePlan, environment: string, dnsRecords: StillLed): string {
+  if (names.length > 0) return `${names.join(', ')} will point at ${to} instead of ${zone}`;
+  return `no record is moved: ${unseenText(zone, dnsRecords) ?? `*.${environment} does not point at border.${zone}.${environment}`}`;
 }
 
 const upgradedText = ({ zone, to, names, destroyed }: ResultOf<'UpgradeZone'>): string =>
   [
-    `${to} has taken the place of ${zone}${names.length === 0 ? '' : `: ${names.join(', ')} lead there`}`,
-    destroyed ? `${zone} is gone` : `${zone} is still there; "zonewright zone destroy ${zone}" ends it`,
+    `${to} has replaced ${zone}${names.length === 0 ? '' : `: ${names.join(', ')} point at it`}`,
+    destroyed
+      ? `${zone} is destroyed`
+      : `${zone} still exists; destroy it with "zonewright zone destroy ${zone}"`,
   ].join('\n');

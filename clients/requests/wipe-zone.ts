@@ -9,9 +9,9 @@ import { operationRequest, type OperationRequest } from './request.ts';
 import type { Sources } from './sources.ts';
 
 /**
- * The removal of all that bears the tags of a zone.
+ * Plans the deletion of all AWS resources that are tagged with a zone.
  *
- * @throws {ZonewrightError} `Conflict` for a zone that its manifest knows
+ * @throws {ZonewrightError} `Conflict` if the zone still has a manifest that tracks its resources
  */
 export async function prepareWipeZone(
   { context, temporal }: Sources,
@@ -31,8 +31,8 @@ export async function prepareWipeZone(
   return operationRequest({
     type: 'WipeZone',
     id: `wipe-${zone}`,
-    question: `Remove the ${found.count} things that bear the tags of ${zone}?`,
-    plan: found.count === 0 ? `Nothing bears the tags of ${zone}` : planText(found),
+    question: `Remove the ${found.count} resources tagged with ${zone}?`,
+    plan: found.count === 0 ? `No resources are tagged with ${zone}` : planText(found),
     document: { zone, environment, ...found },
     hash: found.hash,
     input: { ...lost, bucket },
@@ -44,5 +44,5 @@ export async function prepareWipeZone(
 function planText({ count, shown }: WipePlan): string {
   const rows = shown.map(({ kind, id, operation = 'unknown' }) => [kind, id, operation]);
   const more = count > shown.length ? [`and ${count - shown.length} more`] : [];
-  return [table(['kind', 'id', 'made by'], rows), ...more].join('\n');
+  return [table(['kind', 'id', 'created by'], rows), ...more].join('\n');
 }

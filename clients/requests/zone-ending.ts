@@ -1,10 +1,10 @@
-/** What ends with a zone beside its parts, for those who approve its destruction or its upgrade. */
+/** Describes what is lost when a zone is destroyed, for the plans of `zone destroy` and `zone upgrade`. */
 import type { ClusterMade } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { lookAtClusterMade } from '../zones/inspect.ts';
 import type { Sources } from './sources.ts';
 
-/** What a cluster has made; undefined where nobody can tell, since a zone that is dead has a plan, too. */
+/** The AWS resources that the cluster created. Undefined if the zone does not respond: it can still be destroyed. */
 export const clusterMadeIn = ({ temporal }: Sources, zone: string): Promise<ClusterMade | undefined> =>
   temporal()
     .then((client) => lookAtClusterMade(client, zone))
@@ -18,17 +18,17 @@ export const endingLines = (
   `stops services: ${services.join(', ') || 'none'}`,
   `closes TCP ${spec.border.publicPorts.join(', ')} of border.${domain}`,
   ...clusterLines(inCluster),
-  `cannot be undone: its machines, its ${made.filter(({ kind }) => kind === 'data-volume').length} volumes of data, its authorities and its addresses are gone for good`,
+  `cannot be undone: its machines, ${made.filter(({ kind }) => kind === 'data-volume').length} data volumes, certificate authorities and IP addresses are permanently deleted`,
 ];
 
 function clusterLines(made: ClusterMade | undefined): string[] {
   if (made === undefined)
     return [
-      'nobody says which load balancers and volumes its cluster has made: unless it answers by then, they stay in the account',
+      "the cluster's load balancers and volumes are unknown: they remain in the account unless the zone responds during the operation",
     ];
   const { loadBalancers, volumes, kept } = made;
   return [
-    ...(loadBalancers === 0 ? [] : [`deletes the ${loadBalancers} load balancers that its cluster has made`]),
+    ...(loadBalancers === 0 ? [] : [`deletes the ${loadBalancers} load balancers that its cluster created`]),
     ...(volumes === 0
       ? []
       : [`deletes those of its cluster's ${volumes} volumes that are declared recreatable`]),

@@ -1,4 +1,4 @@
-/** The message of an operation: its state, what it waits for or asks, its steps, and what can be done. */
+/** Renders an operation's Slack message: its state, waits, open question, steps and buttons. */
 
 import {
   whoPaused,
@@ -18,17 +18,17 @@ import { escaped, escapedLine, inline, link, mrkdwn } from '../mrkdwn.ts';
 import { code, cutEscaped, date, person, section } from './text.ts';
 
 export interface View {
-  /** With its run. */
+  /** Operation id, including the run. */
   readonly operation: string;
   readonly explanation: Explanation;
   readonly progress: Progress | undefined;
   readonly startedAt: string;
   readonly endedAt?: string | undefined;
-  /** Address of the operation in the Temporal UI. */
+  /** URL of the operation in the Temporal UI. */
   readonly link?: string | undefined;
 }
 
-const MARKS: Readonly<Record<OperationState, string>> = {
+const STATE_EMOJI: Readonly<Record<OperationState, string>> = {
   running: ':arrow_forward:',
   waiting: ':hourglass_flowing_sand:',
   blocked: ':warning:',
@@ -38,20 +38,22 @@ const MARKS: Readonly<Record<OperationState, string>> = {
   aborted: ':octagonal_sign:',
 };
 
-const LINES = 18;
+const MAX_STEP_LINES = 18;
 
-/** Text for notifications, and the blocks. The same view gives the same blocks, whenever it is drawn. */
+/** Returns the notification text and the blocks. The output depends only on the view, not on the current time. */
 export function messageOf(view: View): { readonly text: string; readonly blocks: object[] } {
   const { explanation, progress, endedAt } = view;
   const { operation, type, zone, state, headline, waits, retries = [], question, paused } = explanation;
-  const title = `${MARKS[state]} *${type}* ${inline(operation)}${zone === undefined ? '' : ` in *${escaped(zone)}*`}: *${state}*`;
+  const title = `${STATE_EMOJI[state]} *${type}* ${inline(operation)}${zone === undefined ? '' : ` in *${escaped(zone)}*`}: *${state}*`;
   const ended = endedAt !== undefined;
   const buttons = ended ? [] : buttonsOf(view.operation, explanation);
-  const says = [
+  const statusLines = [
     ...(waits.length === 0 && question === undefined && headline !== state ? [escaped(headline)] : []),
     ...waits.map(waitText),
     ...retries.filter(isFailing).map(retryText),
-    ...(paused ? [`paused by ${person(whoPaused(paused))}, ${date(paused.since)}${why(paused.reason)}`] : []),
+    ...(paused
+      ? [`paused by ${person(whoPaused(paused))}, ${date(paused.since)}${reasonSuffix(paused.reason)}`]
+      : []),
     ...(question ? [questionText(question)] : []),
   ];
   return {
@@ -61,42 +63,42 @@ export function messageOf(view: View): { readonly text: string; readonly blocks:
     ),
     blocks: [
       section(title),
-      ...(says.length === 0 ? [] : [section(says.join('\n'))]),
+      ...(statusLines.length === 0 ? [] : [section(statusLines.join('\n'))]),
       ...stepsBlock(progress),
       ...(buttons.length === 0 ? [] : [{ type: 'actions', elements: buttons.slice(0, 25) }]),
-      { type: 'context', elements: [mrkdwn(aboutText(view))] },
+      { type: 'context', elements: [mrkdwn(footerText(view))] },
     ],
   };
 }
 
-const why = (reason: string): string => (reason === '' ? '' : `: ${escapedLine(reason)}`);
+const reasonSuffix = (reason: string): string => (reason === '' ? '' : `: ${escapedLine(reason)}`);
 
 const waitText = ({ what, since, until, then }: Wait): string =>
   [
-    `waits for *${escaped(what)}* since ${date(since)}`,
+    `waiting for *${escaped(what)}* since ${date(since)}`,
     until === undefined ? '' : `, until ${date(until)}`,
     then === undefined ? '' : `; then ${escaped(then)}`,
   ].join('');
 
-/** Without the count of attempts, which would change with every look. */
+/** Omits the attempt count, which would change the message on every poll. */
 const retryText = ({ activity, since, until, error }: Retry): string => {
-  const times = since && until ? ` since ${date(since)}, tried until ${date(until)}` : '';
-  return `:warning: ${inline(activity)} fails${times}: ${escaped(cut(error, 500))}`;
+  const times = since && until ? ` since ${date(since)}, retrying until ${date(until)}` : '';
+  return `:warning: ${inline(activity)} is failing${times}: ${escaped(cut(error, 500))}`;
 };
 
 const questionText = ({ text, deadline, default: fallback }: Question): string =>
-  `:question: *${escaped(text)}*\nwithout an answer until ${date(deadline)}: ${inline(fallback)}`;
+  `:question: *${escaped(text)}*\ndefault if not answered by ${date(deadline)}: ${inline(fallback)}`;
 
-/** What runs is drawn without its time, which would change with every look. */
+/** Omits the duration of running steps, which would change the message on every poll. */
 function stepsBlock(progress: Progress | undefined): object[] {
   if (progress === undefined || progress.steps.length === 0) return [];
-  const lines = drawTree(progress.steps, { colors: PLAIN, maxLines: LINES });
+  const lines = drawTree(progress.steps, { colors: PLAIN, maxLines: MAX_STEP_LINES });
   return [section(code(lines.map((line) => cut(line, 140)).join('\n')))];
 }
 
-function aboutText({ explanation, startedAt, endedAt, link: url }: View): string {
+function footerText({ explanation, startedAt, endedAt, link: url }: View): string {
   const parts = [
-    `started by ${person(explanation)} ${date(startedAt)}${why(cut(printable(explanation.reason), 500))}`,
+    `started by ${person(explanation)} ${date(startedAt)}${reasonSuffix(cut(printable(explanation.reason), 500))}`,
     ...(endedAt === undefined ? [] : [`ended ${date(endedAt)}`]),
     ...(url === undefined ? [] : [link(url, 'Temporal UI')]),
   ];

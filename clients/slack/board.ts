@@ -1,4 +1,4 @@
-/** Keeps one message for each operation at what the operation says. */
+/** Maintains one Slack message per operation and keeps it in sync with the operation's status. */
 import type { webApi } from '@slack/bolt';
 import type { Client } from '@temporalio/client';
 import type { Explanation, Progress, StepView } from '../../domain/explain.ts';
@@ -16,49 +16,49 @@ import { threadOf } from './thread.ts';
 
 export interface BoardOptions {
   readonly temporal: Client;
-  /** For reading what the channel remembers. */
+  /** Used to read the bot's earlier messages from the channel. */
   readonly slack: webApi.WebClient;
   readonly channelId: string;
   readonly botId: string;
   readonly channel: Channel;
-  /** Address of an operation in the Temporal UI. */
+  /** Returns the URL of an operation in the Temporal UI. */
   readonly link: (operation: Pick<OperationSummary, 'id' | 'runId'>) => string | undefined;
   /** The steps in the record of an ended operation; undefined if it left none. */
   readonly recordedSteps: (operation: string) => Promise<readonly StepView[] | undefined>;
   readonly onError: (what: string, error: unknown) => void;
-  /** How often an operation is looked at: while it works, and while it waits. */
+  /** How often an operation's steps are polled while it is running, and while it is waiting. */
   readonly stepsMs?: { readonly working: number; readonly waiting: number };
 }
 
-/** An operation as the list says it, or as a message remembers it. */
-type Followed = Pick<OperationSummary, 'id' | 'runId' | 'operation' | 'startedAt' | 'said'> & {
+/** An operation found in Temporal's list or through an existing Slack message. */
+type TrackedOperation = Pick<OperationSummary, 'id' | 'runId' | 'operation' | 'startedAt' | 'said'> & {
   readonly endedAt?: string | undefined;
 };
 
-interface Shown {
-  /** What was sent last. */
+interface MessageState {
+  /** The last message sent, as JSON. */
   message?: string;
   lines?: Set<string>;
   said?: string;
   look?: Look;
   progress?: Progress | undefined;
-  /** When it was looked at. */
+  /** Time of the last poll. */
   askedAt: number;
 }
 
-interface Standing {
+interface CurrentStatus {
   readonly explanation: Explanation;
   readonly progress: Progress | undefined;
 }
 
-const MOST = 200;
+const MAX_OPERATIONS = 200;
 const STEPS_MS = { working: 4_000, waiting: 30_000 };
-/** A list may lag behind; what has ended is looked for so far back. */
+/** Temporal's visibility list can lag, so each poll includes operations that ended up to this long ago. */
 const LAG_MS = 60_000;
 
 export class Board {
   readonly #options: BoardOptions;
-  readonly #shown = new Map<string, Shown>();
+  readonly #shown = new Map<string, MessageState>();
   #remembered: Map<string, Remembered> | undefined;
   #since: Date | undefined;
 
@@ -67,26 +67,26 @@ export class Board {
   }
 
   /**
-   * One look: reads the list, and brings the messages that differ to what it says. What cannot be sent is
-   * left to the next look, which begins with what Slack has.
+   * Lists the operations once and updates the messages that are out of date. A failed update is retried by the next
+   * poll, which first rereads the messages from Slack.
    */
   async look(): Promise<void> {
     const { temporal, onError } = this.#options;
     const remembered = await this.#recalled();
     const began = new Date();
-    const since = (this.#since ??= lastSeen(remembered) ?? began);
-    const listed = await listOperations(temporal, { since, limit: MOST });
+    const since = (this.#since ??= newestMessageTime(remembered) ?? began);
+    const listed = await listOperations(temporal, { since, limit: MAX_OPERATIONS });
     const known = new Set(listed.map(({ operation }) => operation));
     const vanished = [...remembered.values()].filter(
       ({ operation, ended }) => !ended && !known.has(operation),
     );
     let failed = 0;
-    for (const one of [...listed.toReversed(), ...(await this.#described(vanished))]) {
-      await this.#show(one).catch((error: unknown) => {
-        this.#remembered = undefined; // it may have arrived all the same: Slack is asked what there is
+    for (const tracked of [...listed.toReversed(), ...(await this.#described(vanished))]) {
+      await this.#show(tracked).catch((error: unknown) => {
+        this.#remembered = undefined; // the message may have been delivered anyway, so reread the channel
         if (retryAfter(error) !== undefined || isAbort(error)) throw error;
         failed++;
-        onError(`Cannot show "${one.id}"`, error);
+        onError(`Cannot show "${tracked.id}"`, error);
       });
     }
     if (failed === 0) this.#since = new Date(began.getTime() - LAG_MS);
@@ -97,13 +97,13 @@ export class Board {
     return (this.#remembered ??= await recall(slack, channelId, botId));
   }
 
-  /** Those whose message is not closed though they are not in the list: ended while nobody looked, or forgotten. */
-  async #described(messages: readonly Remembered[]): Promise<Followed[]> {
+  /** Describes operations that have an open message but are no longer listed, e.g. ended while the bot was down. */
+  async #described(messages: readonly Remembered[]): Promise<TrackedOperation[]> {
     const { temporal } = this.#options;
-    const all = messages.map(async ({ id, runId, operation }): Promise<Followed | undefined> => {
+    const all = messages.map(async ({ id, runId, operation }): Promise<TrackedOperation | undefined> => {
       const handle = temporal.workflow.getHandle(id, runId);
       const description = await handle.describe();
-      const said = lastSaid(description);
+      const summary = lastSaid(description);
       const startedAt = description.startTime.toISOString();
       return {
         id,
@@ -111,96 +111,100 @@ export class Board {
         operation,
         startedAt,
         endedAt: description.closeTime?.toISOString(),
-        ...(said && { said }),
+        ...(summary && { said: summary }),
       };
     });
     const settled = await Promise.allSettled(all);
-    return settled.flatMap((one) => (one.status === 'fulfilled' && one.value ? [one.value] : []));
+    return settled.flatMap((tracked) =>
+      tracked.status === 'fulfilled' && tracked.value ? [tracked.value] : [],
+    );
   }
 
-  async #show(one: Followed): Promise<void> {
-    const message = (await this.#recalled()).get(one.operation);
+  async #show(tracked: TrackedOperation): Promise<void> {
+    const message = (await this.#recalled()).get(tracked.operation);
     if (message?.ended === true) return;
-    const shown = this.#shown.get(one.operation) ?? { askedAt: 0 };
-    this.#shown.set(one.operation, shown);
-    const ended = one.endedAt !== undefined;
-    const looked = ended ? await this.#readEnded(one, message, shown) : await this.#ask(one, shown);
-    if (looked === undefined || isQuiet(looked.explanation, message)) {
-      if (ended) this.#shown.delete(one.operation);
+    const shown = this.#shown.get(tracked.operation) ?? { askedAt: 0 };
+    this.#shown.set(tracked.operation, shown);
+    const ended = tracked.endedAt !== undefined;
+    const status = ended ? await this.#readEnded(tracked, message, shown) : await this.#ask(tracked, shown);
+    if (status === undefined || isQuiet(status.explanation, message)) {
+      if (ended) this.#shown.delete(tracked.operation);
       return;
     }
     const { channel, slack, channelId, link } = this.#options;
-    const about = { operation: one.operation, id: one.id, runId: one.runId, ended: false };
-    const drawn = messageOf({ ...one, ...looked, link: link(one) });
-    const text = JSON.stringify(drawn);
-    const ts = message?.ts ?? (await channel.post(drawn, about));
+    const metadata = { operation: tracked.operation, id: tracked.id, runId: tracked.runId, ended: false };
+    const rendered = messageOf({ ...tracked, ...status, link: link(tracked) });
+    const text = JSON.stringify(rendered);
+    const ts = message?.ts ?? (await channel.post(rendered, metadata));
     if (message === undefined) {
-      (await this.#recalled()).set(one.operation, { ...about, ts });
+      (await this.#recalled()).set(tracked.operation, { ...metadata, ts });
       shown.lines = new Set();
-    } else if (shown.message !== text && !ended) await channel.update(drawn, { ...about, ts });
+    } else if (shown.message !== text && !ended) await channel.update(rendered, { ...metadata, ts });
     shown.message = text;
     shown.lines ??= await recallLines(slack, channelId, ts);
-    for (const line of threadOf(looked.explanation, looked.progress, one.endedAt)) {
+    for (const line of threadOf(status.explanation, status.progress, tracked.endedAt)) {
       if (shown.lines.has(line.key)) continue;
       await channel.line(ts, line.key, line.text);
       shown.lines.add(line.key);
     }
     if (!ended) return;
-    // Last of all, so that nothing of it is missed by one that starts anew in between.
-    await channel.update(drawn, { ...about, ts, ended });
-    (await this.#recalled()).set(one.operation, { ...about, ts, ended });
-    this.#shown.delete(one.operation);
+    // Mark the message as ended last, so that a restarted bot still posts any missing thread replies.
+    await channel.update(rendered, { ...metadata, ts, ended });
+    (await this.#recalled()).set(tracked.operation, { ...metadata, ts, ended });
+    this.#shown.delete(tracked.operation);
   }
 
   /**
-   * How it stands. What an open one says comes with the list; its steps, and what fails, are looked at when that has
-   * changed, and now and then.
+   * Returns the status of an open operation. The summary comes from the list. Steps and failures are queried when the
+   * summary changes, and periodically.
    */
-  async #ask(one: Followed, shown: Shown): Promise<Standing | undefined> {
+  async #ask(tracked: TrackedOperation, shown: MessageState): Promise<CurrentStatus | undefined> {
     const { temporal, stepsMs = STEPS_MS } = this.#options;
-    if (one.said === undefined) return undefined; // it has not had its first task
-    const said = JSON.stringify(one.said);
-    const rests = one.said.state === 'waiting' || one.said.state === 'blocked';
-    const due = shown.askedAt + (rests ? stepsMs.waiting : stepsMs.working) <= Date.now();
-    if (due || said !== shown.said) {
+    if (tracked.said === undefined) return undefined; // its first workflow task has not run yet
+    const summary = JSON.stringify(tracked.said);
+    const isIdle = tracked.said.state === 'waiting' || tracked.said.state === 'blocked';
+    const due = shown.askedAt + (isIdle ? stepsMs.waiting : stepsMs.working) <= Date.now();
+    if (due || summary !== shown.said) {
       shown.askedAt = Date.now();
-      shown.look = await lookAgain(temporal, one.id, shown.look, one.runId);
+      shown.look = await lookAgain(temporal, tracked.id, shown.look, tracked.runId);
       shown.progress = shown.look.progress ?? shown.progress;
-      shown.said = said;
+      shown.said = summary;
     }
-    return { explanation: shown.look?.explanation ?? one.said, progress: shown.progress };
+    return { explanation: shown.look?.explanation ?? tracked.said, progress: shown.progress };
   }
 
-  /** Sends no query: the workers of its version may be gone, and each query would hold up the board until it times out. */
+  /** Sends no query: its version's workers may be gone, and a query would then block the board until it times out. */
   async #readEnded(
-    one: Followed,
+    tracked: TrackedOperation,
     message: Remembered | undefined,
-    shown: Shown,
-  ): Promise<Standing | undefined> {
+    shown: MessageState,
+  ): Promise<CurrentStatus | undefined> {
     const { temporal, recordedSteps, onError } = this.#options;
-    const explanation = await explainEnded(temporal, one.id, one.runId).catch((error: unknown) => {
+    const explanation = await explainEnded(temporal, tracked.id, tracked.runId).catch((error: unknown) => {
       if (error instanceof UnknownOperation) return undefined;
       throw error;
     });
     if (explanation === undefined || isQuiet(explanation, message)) return undefined;
-    const steps = await recordedSteps(one.operation).catch((error: unknown) => {
-      onError(`Cannot read the record of "${one.operation}"`, error);
+    const steps = await recordedSteps(tracked.operation).catch((error: unknown) => {
+      onError(`Cannot read the record of "${tracked.operation}"`, error);
       return undefined;
     });
-    // A terminated operation has no record yet: it keeps the steps that were seen last.
-    const progress = steps ? { state: explanation.state, startedAt: one.startedAt, steps } : shown.progress;
+    // A terminated operation has no record yet, so keep the steps from the last poll.
+    const progress = steps
+      ? { state: explanation.state, startedAt: tracked.startedAt, steps }
+      : shown.progress;
     return { explanation, progress };
   }
 }
 
 const isAbort = (error: unknown): boolean => error instanceof Error && error.name === 'AbortError';
 
-/** What a schedule started is told of only when a person should know. */
+/** Scheduled operations get a message only if they are blocked or have failed. */
 const isQuiet = ({ actor, state }: Explanation, message: Remembered | undefined): boolean =>
   message === undefined && actor.startsWith('schedule:') && state !== 'blocked' && state !== 'failed';
 
-/** When the channel was written to last: what has ended since then was not told. */
-function lastSeen(messages: ReadonlyMap<string, Remembered>): Date | undefined {
+/** Time of the bot's newest message. Operations that ended after it have not been reported. */
+function newestMessageTime(messages: ReadonlyMap<string, Remembered>): Date | undefined {
   const last = Math.max(0, ...[...messages.values()].map(({ ts }) => Number(ts)));
   return last === 0 ? undefined : new Date(last * 1_000);
 }

@@ -1,4 +1,4 @@
-/** The Slack bot: takes what Slack delivers, answers whoever asked, and keeps the board. */
+/** The Slack bot: handles commands and button clicks, and keeps the operation messages up to date. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   App,
@@ -27,21 +27,21 @@ export interface BotOptions {
   readonly session: Session;
   readonly settings: SlackSettings;
   readonly commands?: readonly StartCommand[];
-  /** Obtains what recipes name. */
+  /** Resolves the tools that recipes reference. */
   readonly tool: Sources['tool'];
-  /** A line about what goes wrong; holds no secret. */
+  /** Logs a warning or error. Lines never contain secrets. */
   readonly log: (line: string) => void;
   /** How often the list of operations is read. */
   readonly lookMs?: number;
-  /** Least time between two messages to the channel. */
+  /** Minimum interval between two messages to the channel. */
   readonly spaceMs?: number;
   readonly stepsMs?: BoardOptions['stepsMs'];
   /** Default: read from the zone store. */
   readonly recordedSteps?: BoardOptions['recordedSteps'];
 }
 
-const LOOK_MS = 2_000;
-/** A bot that has not brought its messages up to date for so long is not well. */
+const POLL_MS = 2_000;
+/** The health check fails if the messages have not been refreshed for this long. */
 const STALE_MS = 120_000;
 export const PATH = '/slack/events';
 
@@ -78,16 +78,16 @@ export class SlackBot {
       deferInitialization: true,
     });
     const permissions = new Permissions(policy, this.#app.client);
-    const wishes = new Wishes(session, permissions, policy, options.commands ?? COMMANDS, options.tool);
-    installHandlers(this.#app, wishes, policy.channel);
+    const requests = new Wishes(session, permissions, policy, options.commands ?? COMMANDS, options.tool);
+    installHandlers(this.#app, requests, policy.channel);
     this.#app.error((error) => Promise.resolve(log(`error: ${error.message}`)));
   }
 
   /**
-   * Returns once it listens and may write to the channel.
+   * Resolves once the bot is listening and has verified its access to the channel.
    *
    * @returns the port it listens on; 0 in socket mode
-   * @throws {ClientError} when Slack does not take the token, or the channel is not open to the bot
+   * @throws {ClientError} if Slack rejects the token or the bot cannot access the channel
    */
   async start(): Promise<number> {
     const { settings, session, log, spaceMs, stepsMs } = this.#options;
@@ -99,7 +99,7 @@ export class SlackBot {
       retryConfig: { retries: 0 },
       logger: slackLogger(log),
     });
-    const botId = await whoAmI(slack, policy.channel);
+    const botId = await verifyChannelAccess(slack, policy.channel);
     await this.#app.init();
     const server = await (delivery.kind === 'http' ? this.#app.start(delivery.port) : this.#app.start());
     const board = new Board({
@@ -127,25 +127,27 @@ export class SlackBot {
 
   async #look(board: Board): Promise<void> {
     const { signal } = this.#stop;
-    const { lookMs = LOOK_MS, log } = this.#options;
+    const { lookMs = POLL_MS, log } = this.#options;
     while (!signal.aborted) {
-      const rest = await board.look().then(
+      const delayMs = await board.look().then(
         () => {
           this.#lookedAt = Date.now();
           return lookMs;
         },
         (error: unknown) => {
           if (signal.aborted) return 0;
-          log(`error: Cannot keep the messages: ${error instanceof Error ? error.message : String(error)}`);
+          log(
+            `error: Cannot update the Slack messages: ${error instanceof Error ? error.message : String(error)}`,
+          );
           return Math.max(lookMs, (retryAfter(error) ?? 0) * 1_000);
         },
       );
-      await sleep(rest, undefined, { signal }).catch(() => undefined);
+      await sleep(delayMs, undefined, { signal }).catch(() => undefined);
     }
   }
 }
 
-function receiverOf(delivery: Delivery, log: BotOptions['log'], isWell: () => boolean): Receiver {
+function receiverOf(delivery: Delivery, log: BotOptions['log'], isHealthy: () => boolean): Receiver {
   const logger = slackLogger(log);
   if (delivery.kind === 'socket') {
     const dispatcher = proxyDispatcher();
@@ -160,41 +162,40 @@ function receiverOf(delivery: Delivery, log: BotOptions['log'], isWell: () => bo
       {
         path: '/healthz',
         method: 'GET',
-        handler: (_, response) => void response.writeHead(isWell() ? 200 : 503).end(),
+        handler: (_, response) => void response.writeHead(isHealthy() ? 200 : 503).end(),
       },
     ],
   });
 }
 
-/** Id of the bot, once it is sure that the channel can be read. */
-async function whoAmI(slack: webApi.WebClient, channel: string): Promise<string> {
+/** Verifies that the channel is readable, and returns the bot's id. */
+async function verifyChannelAccess(slack: webApi.WebClient, channel: string): Promise<string> {
   try {
     const { bot_id: id = '' } = await slack.auth.test();
     await slack.conversations.history({ channel, limit: 1 });
     return id;
   } catch (error) {
-    throw new ClientError(EXIT.usage, `Cannot use channel "${channel}" of Slack`, {
+    throw new ClientError(EXIT.usage, `Cannot use Slack channel "${channel}"`, {
       cause: error,
-      expectation: 'a token that Slack takes, and a channel that the bot was invited to',
+      expectation: 'a valid bot token, and a channel that the bot was invited to',
     });
   }
 }
 
-// Bolt's and the Web API's warnings as lines; what they say in detail may hold what people wrote, so it is left out.
-
 const TOKENS = /\bx(?:ox[a-z]|app)-[\w-]+/g;
 
+/** Logs warnings and errors of Bolt and the Web API. Drops debug and info output, which can contain user text. */
 function slackLogger(log: (line: string) => void): Logger {
-  const say = (level: string, said: readonly unknown[]): void =>
-    log(`${level}: ${said.map(String).join(' ').replaceAll(TOKENS, 'xox…')}`);
-  const nothing = (): void => undefined;
+  const write = (level: string, args: readonly unknown[]): void =>
+    log(`${level}: ${args.map(String).join(' ').replaceAll(TOKENS, 'xox…')}`);
+  const noop = (): void => undefined;
   return {
-    debug: nothing,
-    info: nothing,
-    warn: (...said) => say('warning', said),
-    error: (...said) => say('error', said),
-    setLevel: nothing,
+    debug: noop,
+    info: noop,
+    warn: (...args) => write('warning', args),
+    error: (...args) => write('error', args),
+    setLevel: noop,
     getLevel: () => LogLevel.WARN,
-    setName: nothing,
+    setName: noop,
   };
 }

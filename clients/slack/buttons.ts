@@ -1,10 +1,10 @@
-/** The buttons of an operation's message, and what a click says of itself. */
+/** The buttons on an operation's message, and the payload that a click sends. */
 import { z } from 'zod';
 import type { Explanation } from '../../domain/explain.ts';
 import { cut } from '../../domain/text/truncate.ts';
 import { payload } from './text.ts';
 
-/** What a button asks of an operation. */
+/** A button's payload: the control request to send to an operation. */
 export const wishSchema = z.strictObject({
   control: z.enum(['decide', 'pause', 'resume', 'abort']),
   operation: z.string().min(1),
@@ -14,39 +14,39 @@ export const wishSchema = z.strictObject({
 });
 export type Wish = z.output<typeof wishSchema>;
 
-/** Action ids begin so; what follows makes them differ within a message. */
+/** Prefix of the buttons' action ids. The suffix makes each id unique within a message. */
 export const CONTROL_ACTION = 'control:';
 
 /**
- * One for each thing that the operation says can be done now.
+ * Returns one button for each action that the operation currently allows.
  *
- * @param operation with its run: what is clicked on later is not asked of the next one
+ * @param operation includes the run, so that a late click cannot affect a later run with the same workflow id
  */
 export function buttonsOf(operation: string, explanation: Explanation): object[] {
   const { type, question, youCan } = explanation;
   return youCan.flatMap((what) => {
     const [control = '', ...rest] = what.split(' ');
     const choice = rest.join(' ');
-    const wish = wishSchema.safeParse({
+    const action = wishSchema.safeParse({
       control,
       operation,
       type,
       ...(control === 'decide' ? { question: question?.id, choice } : {}),
     });
-    // Where the question has an answer that ends it, one button of this name is enough.
+    // If the open question offers a choice with the same name, show only that button.
     const answered = control !== 'decide' && question?.choices.includes(control) === true;
-    return wish.success && !answered ? [button(wish.data)] : [];
+    return action.success && !answered ? [button(action.data)] : [];
   });
 }
 
-function button(wish: Wish): object {
-  const { control, choice } = wish;
+function button(action: Wish): object {
+  const { control, choice } = action;
   const style = STYLES[choice ?? control];
   return {
     type: 'button',
     action_id: `${CONTROL_ACTION}${control}:${choice ?? ''}`,
-    text: { type: 'plain_text', text: cut(labelOf(wish), 75) },
-    value: payload(wish),
+    text: { type: 'plain_text', text: cut(labelOf(action), 75) },
+    value: payload(action),
     ...(style === undefined ? {} : { style }),
   };
 }

@@ -1,12 +1,12 @@
-/** Writes to the channel: one request after the other, no faster than Slack takes them. */
+/** Writes to the Slack channel, one request at a time and within Slack's rate limit. */
 import { webApi } from '@slack/bolt';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { UNPARSED } from '../mrkdwn.ts';
 import { LINE_EVENT, MESSAGE_EVENT } from './memory.ts';
 import type { Remembered } from './memory.ts';
 
-/** Slack takes about one message a second in a channel. */
-const SPACE_MS = 1_100;
+/** Slack allows about one message per second per channel. */
+const MIN_INTERVAL_MS = 1_100;
 
 export interface Message {
   readonly text: string;
@@ -20,8 +20,8 @@ export class Channel {
   readonly #spaceMs: number;
   #freeAt = 0;
 
-  /** @param slack one that rejects rate-limited calls instead of repeating what may be stale by then */
-  constructor(slack: webApi.WebClient, channel: string, signal: AbortSignal, spaceMs = SPACE_MS) {
+  /** @param slack must reject rate-limited calls instead of retrying them, because a retried update may be stale */
+  constructor(slack: webApi.WebClient, channel: string, signal: AbortSignal, spaceMs = MIN_INTERVAL_MS) {
     this.#slack = slack;
     this.#channel = channel;
     this.#signal = signal;
@@ -54,7 +54,7 @@ export class Channel {
     );
   }
 
-  /** A line in the thread of a message. */
+  /** Posts a reply in a message's thread. */
   async line(ts: string, key: string, text: string): Promise<void> {
     const metadata = { event_type: LINE_EVENT, event_payload: { key } };
     await this.#send(() => this.#slack.chat.postMessage({ ...this.#common, thread_ts: ts, text, metadata }));
@@ -82,7 +82,7 @@ const metadataOf = ({ operation, id, runId, ended }: Omit<Remembered, 'ts'>) => 
   event_payload: { operation, id, run: runId, ended },
 });
 
-/** Seconds that Slack wants to be left alone; undefined for any other error. */
+/** The Retry-After seconds of a Slack rate-limit error; undefined for any other error. */
 export function retryAfter(error: unknown): number | undefined {
   if (!(error instanceof Error) || !('code' in error) || error.code !== webApi.ErrorCode.RateLimitedError)
     return undefined;

@@ -1,4 +1,4 @@
-/** What can be started from Slack: one row for each command, with the same plans as on the command line. */
+/** The slash commands that start operations, and their option parsers. They use the same plans as the CLI. */
 import { join } from 'node:path';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { durationOrZeroMs } from '../duration.ts';
@@ -11,13 +11,13 @@ import type { Words } from './words.ts';
 export interface StartCommand {
   /** Noun and verb. */
   readonly name: string;
-  /** What follows them, e.g. `<zone> <machine>`; as many words as it has in angle brackets are needed. */
+  /** Argument syntax, e.g. `<zone> <machine>`. Arguments in angle brackets are required. */
   readonly takes: string;
-  /** Options that it knows beside those of every start. */
+  /** Options accepted in addition to the common start options. */
   readonly options?: readonly string[];
   /** Checked against the policy before anything is prepared. */
   readonly type: string;
-  /** Makes the plan; changes nothing. */
+  /** Computes the plan without changing anything. */
   prepare(sources: Sources, args: CommandArgs): Promise<Startable>;
 }
 
@@ -37,7 +37,7 @@ export const COMMANDS: readonly StartCommand[] = [
       const { prepareRollingUpdate } = await import('../requests/rolling-service-update.ts');
       const image = options.get('image');
       if (image === undefined) {
-        throw new ClientError(EXIT.usage, `Cannot roll "${service}": nothing says to what`, {
+        throw new ClientError(EXIT.usage, `Cannot roll "${service}": no image is specified`, {
           expectation: '--image <image>, or --image <container>=<image>,…',
         });
       }
@@ -116,9 +116,9 @@ export const COMMANDS: readonly StartCommand[] = [
 ];
 
 /**
- * The command that these words name, and its arguments.
+ * Finds the command that the parsed text names, and returns it with its arguments.
  *
- * @throws {ClientError} saying what there is, or what the command takes
+ * @throws {ClientError} for an unknown command or option, or the wrong number of arguments
  */
 export function findCommand(
   commands: readonly StartCommand[],
@@ -136,13 +136,13 @@ export function findCommand(
   const unknown = [...options.keys()].find((option) => !known.includes(option));
   const usage = usageOf(command);
   if (unknown !== undefined) {
-    throw new ClientError(EXIT.usage, `"${name}" knows no option "--${unknown}"`, { expectation: usage });
+    throw new ClientError(EXIT.usage, `"${name}" has no option "--${unknown}"`, { expectation: usage });
   }
   const needed = command.takes.match(/<[^>]+>/g)?.length ?? 0;
-  const most = needed + (command.takes.match(/\[[^\]]+\]/g)?.length ?? 0);
-  if (args.length < needed || args.length > most) {
-    const count = args.length === 1 ? '1 word follows' : `${args.length} words follow`;
-    throw new ClientError(EXIT.usage, `${count} "${name}"`, { expectation: usage });
+  const allowed = needed + (command.takes.match(/\[[^\]]+\]/g)?.length ?? 0);
+  if (args.length < needed || args.length > allowed) {
+    const count = args.length === 1 ? '1 argument' : `${args.length} arguments`;
+    throw new ClientError(EXIT.usage, `Cannot run "${name}" with ${count}`, { expectation: usage });
   }
   return { command, args };
 }
@@ -153,8 +153,6 @@ export const usageOf = ({ name, takes, options = [] }: StartCommand): string =>
     ...options.map((option) => `[--${option} …]`),
     ...START_OPTIONS.map((one) => `[--${one.name}${one.value === undefined ? '' : ' …'}]`),
   ].join(' ');
-
-// What stands behind the options of commands in Slack, as text: read, or refused with what was expected.
 
 function wholeNumber(option: string, text: string): number {
   if (/^\d{1,4}$/.test(text)) return Number(text);
@@ -173,20 +171,20 @@ function flag(options: Words['options'], name: string): boolean {
   const value = options.get(name);
   if (value === undefined || value === 'true') return value !== undefined;
   throw new ClientError(EXIT.usage, `"--${name}" takes no value, found "${value}"`, {
-    expectation: 'words first, then options',
+    expectation: 'arguments first, then options',
   });
 }
 
-/** Recipes are those of the bot's own folder: a path from elsewhere is none. */
+/** Resolves a recipe name inside the bot's recipes folder. Paths are rejected. */
 function recipeFolder(recipe: string, { recipes }: SlackPolicy): string {
   if (recipes === undefined) {
-    throw new ClientError(EXIT.refused, 'Cannot bake from Slack: the bot has no folder of recipes', {
+    throw new ClientError(EXIT.refused, 'Cannot bake from Slack: the bot has no recipes folder', {
       expectation: '"recipes" in its policy file',
     });
   }
   if (!/^[\w.-]+$/.test(recipe) || recipe.startsWith('.')) {
     throw new ClientError(EXIT.usage, `Cannot find recipe "${recipe}"`, {
-      expectation: 'the name of a folder of the bot’s recipes',
+      expectation: "the name of a subfolder of the bot's recipes folder",
     });
   }
   return join(recipes, recipe);

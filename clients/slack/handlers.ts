@@ -1,4 +1,4 @@
-/** What the bot does with each thing that Slack delivers. */
+/** Handlers for slash commands, button clicks and modal submissions. */
 import type {
   App,
   BlockAction,
@@ -15,20 +15,21 @@ import { DROP_ACTION, refusalText, START_ACTION } from './replies.ts';
 import { section } from './text.ts';
 import { requestId, type Wishes } from './start-requests.ts';
 
-/** Does each request once, however often it is delivered; whoever delivers it again waits for the first. */
-const KEPT_MS = 600_000;
+/** How long a request is remembered for deduplication. */
+const DEDUPLICATION_MS = 600_000;
 
-class Once {
+/** Runs each request once. A redelivery waits for the result of the first delivery. */
+class Deduplicator {
   readonly #done = new Map<string, { readonly at: number; readonly work: Promise<void> }>();
 
   do(request: string, body: () => Promise<void>): Promise<void> {
     const now = Date.now();
-    for (const [key, { at }] of this.#done) if (at < now - KEPT_MS) this.#done.delete(key);
+    for (const [key, { at }] of this.#done) if (at < now - DEDUPLICATION_MS) this.#done.delete(key);
     const known = this.#done.get(request);
     if (known !== undefined) return known.work;
     const work = body();
     this.#done.set(request, { at: now, work });
-    // What failed may be tried again.
+    // A failed request may be retried.
     work.catch(() => this.#done.delete(request));
     return work;
   }
@@ -38,9 +39,9 @@ export const COMMAND = '/zonewright';
 
 type Click = SlackActionMiddlewareArgs<BlockAction<ButtonAction>>;
 
-/** @param channel where answers go whose request names none */
-export function installHandlers(app: App, wishes: Wishes, channel: string): void {
-  const handlers = new Handlers(app, wishes, channel);
+/** @param channel fallback channel for replies to requests that name none */
+export function installHandlers(app: App, requests: Wishes, channel: string): void {
+  const handlers = new Handlers(app, requests, channel);
   app.command(COMMAND, (args) => handlers.command(args));
   app.action<BlockAction<ButtonAction>>(START_ACTION, (args) => handlers.start(args));
   app.action<BlockAction<ButtonAction>>(DROP_ACTION, async ({ ack, respond }) => {
@@ -51,24 +52,24 @@ export function installHandlers(app: App, wishes: Wishes, channel: string): void
   app.view<ViewSubmitAction>(REASON_VIEW, (args) => handlers.reason(args));
 }
 
-/** Each acknowledges at once, since Slack waits three seconds, and answers when it knows. */
+/** Each handler acknowledges first, because Slack times out after three seconds, and replies later. */
 class Handlers {
   readonly #app: App;
   readonly #wishes: Wishes;
   readonly #channel: string;
-  readonly #once = new Once();
+  readonly #once = new Deduplicator();
 
-  constructor(app: App, wishes: Wishes, channel: string) {
+  constructor(app: App, requests: Wishes, channel: string) {
     this.#app = app;
-    this.#wishes = wishes;
+    this.#wishes = requests;
     this.#channel = channel;
   }
 
   async command({ ack, body, respond }: SlackCommandMiddlewareArgs): Promise<void> {
     await ack();
-    const asking = { user: body.user_id, name: body.user_name, trigger: body.trigger_id };
-    await this.#once.do(asking.trigger, async () => {
-      const answer = await this.#wishes.command(body.text, asking).catch(refused);
+    const sender = { user: body.user_id, name: body.user_name, trigger: body.trigger_id };
+    await this.#once.do(sender.trigger, async () => {
+      const answer = await this.#wishes.command(body.text, sender).catch(errorReply);
       await respond({ response_type: 'ephemeral', ...answer } as Parameters<typeof respond>[0]);
     });
   }
@@ -76,10 +77,10 @@ class Handlers {
   async start({ ack, body, action, respond }: Click): Promise<void> {
     await ack();
     const { user, trigger_id: trigger } = body;
-    const asking = { user: user.id, name: nameOf(user), trigger };
+    const sender = { user: user.id, name: nameOf(user), trigger };
     // Two clicks on one button carry the same value.
     await this.#once.do(`${user.id} ${action.value ?? ''}`, async () => {
-      const answer = await this.#wishes.approved(action.value ?? '', asking).catch(refused);
+      const answer = await this.#wishes.approved(action.value ?? '', sender).catch(errorReply);
       await respond({ replace_original: true, ...answer } as Parameters<typeof respond>[0]);
     });
   }
@@ -89,12 +90,12 @@ class Handlers {
     const { user, trigger_id: trigger, channel } = body;
     await this.#once.do(trigger, async () => {
       try {
-        const wish = wishSchema.parse(JSON.parse(action.value ?? ''));
-        await this.#wishes.mayControl(wish.operation, { user: user.id });
-        const form = { ...wish, channel: channel?.id ?? '', request: requestId(trigger) };
+        const controlAction = wishSchema.parse(JSON.parse(action.value ?? ''));
+        await this.#wishes.mayControl(controlAction.operation, { user: user.id });
+        const form = { ...controlAction, channel: channel?.id ?? '', request: requestId(trigger) };
         await this.#app.client.views.open({ trigger_id: trigger, view: reasonModal(form) as never });
       } catch (error) {
-        const answer = refused(error);
+        const answer = errorReply(error);
         await respond({ response_type: 'ephemeral', replace_original: false, ...answer } as Parameters<
           typeof respond
         >[0]);
@@ -104,15 +105,15 @@ class Handlers {
 
   async reason({ ack, body, view }: SlackViewMiddlewareArgs<ViewSubmitAction>): Promise<void> {
     await ack();
-    const wish = carriedBy(view);
+    const controlAction = carriedBy(view);
     const { user } = body;
     await this.#once.do(`${user.id} ${view.id}`, async () => {
-      const asking = { user: user.id, name: nameOf(user) };
+      const sender = { user: user.id, name: nameOf(user) };
       const answer = await this.#wishes
-        .control(wish, reasonOf(view.state), asking)
-        .then((text) => ({ text, blocks: [] }), refused);
+        .control(controlAction, reasonOf(view.state), sender)
+        .then((text) => ({ text, blocks: [] }), errorReply);
       await this.#app.client.chat.postEphemeral({
-        channel: wish.channel || this.#channel,
+        channel: controlAction.channel || this.#channel,
         user: user.id,
         text: answer.text,
         ...UNPARSED,
@@ -130,7 +131,7 @@ const nameOf = ({
   readonly username?: string;
 }): string => user.name ?? user.username ?? id;
 
-const refused = (error: unknown) => {
+const errorReply = (error: unknown) => {
   const text = refusalText(error);
   return { text, blocks: [section(text)] };
 };

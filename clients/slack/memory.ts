@@ -1,20 +1,20 @@
 /**
- * Which message belongs to which operation. Slack itself remembers it: every message and every line of a thread
- * carries metadata that only the bot's app can write and read, so that a bot that starts anew, or that does not know
- * whether its post arrived, looks first and adopts what is its own.
+ * Maps operations to their Slack messages, with Slack as the only storage. Every message and thread reply carries
+ * metadata that only the bot's app can read and write. After a restart, or a post with an unknown outcome, the bot
+ * reads the channel and reuses its own messages.
  */
 import type { webApi } from '@slack/bolt';
 
 export const MESSAGE_EVENT = 'zonewright_operation';
 export const LINE_EVENT = 'zonewright_line';
 
-const PAGE = 200;
-const PAGES = 10;
-const DAYS = 30;
+const PAGE_SIZE = 200;
+const MAX_PAGES = 10;
+const HISTORY_DAYS = 30;
 
 export interface Remembered {
   readonly ts: string;
-  /** Identity over all runs. */
+  /** Operation id, which stays the same across continue-as-new. */
   readonly operation: string;
   /** Workflow id and run. */
   readonly id: string;
@@ -22,30 +22,30 @@ export interface Remembered {
   readonly ended: boolean;
 }
 
-interface Found {
+interface HistoryMessage {
   readonly ts?: string;
   readonly bot_id?: string;
   readonly metadata?: { readonly event_type?: string; readonly event_payload?: Record<string, unknown> };
 }
 
-/** The bot's messages in the channel of the last 30 days; of two about one operation the first. */
+/** Reads the bot's messages of the last 30 days, by operation. If an operation has several, the oldest wins. */
 export async function recall(
   slack: webApi.WebClient,
   channel: string,
   botId: string,
 ): Promise<Map<string, Remembered>> {
-  const oldest = String(Math.floor(Date.now() / 1000) - DAYS * 86_400);
+  const oldest = String(Math.floor(Date.now() / 1000) - HISTORY_DAYS * 86_400);
   const found = new Map<string, Remembered>();
   let cursor: string | undefined;
-  for (let page = 0; page < PAGES; page++) {
+  for (let page = 0; page < MAX_PAGES; page++) {
     const { messages = [], response_metadata: more } = await slack.conversations.history({
       channel,
       oldest,
-      limit: PAGE,
+      limit: PAGE_SIZE,
       include_all_metadata: true,
       ...(cursor === undefined ? {} : { cursor }),
     });
-    for (const message of messages as readonly Found[]) {
+    for (const message of messages as readonly HistoryMessage[]) {
       const one = operationOf(message, botId);
       const known = one && found.get(one.operation);
       if (one && (known === undefined || Number(one.ts) < Number(known.ts))) found.set(one.operation, one);
@@ -56,14 +56,14 @@ export async function recall(
   return found;
 }
 
-function operationOf({ ts, bot_id: by, metadata }: Found, botId: string): Remembered | undefined {
+function operationOf({ ts, bot_id: by, metadata }: HistoryMessage, botId: string): Remembered | undefined {
   if (ts === undefined || by !== botId || metadata?.event_type !== MESSAGE_EVENT) return undefined;
   const { operation, id, run, ended } = metadata.event_payload ?? {};
   if (typeof operation !== 'string' || typeof id !== 'string' || typeof run !== 'string') return undefined;
   return { ts, operation, id, runId: run, ended: ended === true };
 }
 
-/** Keys of the lines that a thread has already. */
+/** Reads the keys of the replies that a thread already has. */
 export async function recallLines(
   slack: webApi.WebClient,
   channel: string,
@@ -75,11 +75,11 @@ export async function recallLines(
     const { messages = [], response_metadata: more } = await slack.conversations.replies({
       channel,
       ts,
-      limit: PAGE,
+      limit: PAGE_SIZE,
       include_all_metadata: true,
       ...(cursor === undefined ? {} : { cursor }),
     });
-    for (const { metadata } of messages as readonly Found[]) {
+    for (const { metadata } of messages as readonly HistoryMessage[]) {
       const key = metadata?.event_type === LINE_EVENT ? metadata.event_payload?.['key'] : undefined;
       if (typeof key === 'string') keys.add(key);
     }

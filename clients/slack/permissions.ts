@@ -1,10 +1,10 @@
-/** Asks the policy, and Slack for the members of the groups that the policy names. */
+/** Checks Slack users against the policy, and looks up the members of the user groups that it names. */
 import type { webApi } from '@slack/bolt';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { isListed, mayDo } from './policy.ts';
 import type { Permission, SlackPolicy } from './policy.ts';
 
-const REMEMBER_MS = 60_000;
+const GROUP_CACHE_MS = 60_000;
 
 export class Permissions {
   readonly #policy: SlackPolicy;
@@ -16,25 +16,25 @@ export class Permissions {
     this.#slack = slack;
   }
 
-  /** @throws {ClientError} refused, with what would be needed */
+  /** @throws {ClientError} if the user lacks the permission; the error names the rule that is needed */
   async mustBeAllowed(user: string, permission: Permission, type: string): Promise<void> {
     const person = { user, groups: await this.#groupsOf(user) };
     if (mayDo(this.#policy, person, permission, type)) return;
-    const what = permission === 'start' ? `start ${type}` : `decide about ${type}`;
+    const what = permission === 'start' ? `start ${type}` : `control ${type}`;
     throw new ClientError(EXIT.refused, `You may not ${what} from Slack`, {
       expectation: `a rule of the bot's policy that lists you (${user}) or a group of yours with "${permission}: [${type}]"`,
     });
   }
 
-  /** @throws {ClientError} refused */
+  /** @throws {ClientError} if no rule lists the user or one of their groups */
   async mustBeListed(user: string): Promise<void> {
     if (isListed(this.#policy, { user, groups: await this.#groupsOf(user) })) return;
-    throw new ClientError(EXIT.refused, 'You may not ask zonewright from Slack', {
+    throw new ClientError(EXIT.refused, 'You may not use zonewright from Slack', {
       expectation: `a rule of the bot's policy that lists you (${user}) or a group of yours`,
     });
   }
 
-  /** Of the groups that the policy names. */
+  /** The user's groups, among those that the policy names. */
   async #groupsOf(user: string): Promise<ReadonlySet<string>> {
     const names = [...new Set(this.#policy.rules.flatMap(({ groups }) => groups))];
     const members = await Promise.all(names.map((group) => this.#membersOf(group)));
@@ -46,7 +46,7 @@ export class Permissions {
     if (known !== undefined && known.until > Date.now()) return known.members;
     const { users = [] } = await this.#slack.usergroups.users.list({ usergroup });
     const members = new Set(users);
-    this.#groups.set(usergroup, { members, until: Date.now() + REMEMBER_MS });
+    this.#groups.set(usergroup, { members, until: Date.now() + GROUP_CACHE_MS });
     return members;
   }
 }

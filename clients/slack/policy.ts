@@ -1,4 +1,4 @@
-/** Who may do what from Slack. Nobody may do anything but those whom the policy file lists. */
+/** The Slack bot's authorization policy. Everything that the policy file does not allow is denied. */
 import { existsSync } from 'node:fs';
 import { z } from 'zod';
 import { deprecatedPolicyKeys, policyNotes } from '../../domain/deprecated-keys.ts';
@@ -13,25 +13,25 @@ const typeNames = Object.keys(operations);
 const types = z
   .array(
     z.string().refine((name) => name === '*' || typeNames.includes(name), {
-      error: `"*" or a type of operation: ${typeNames.join(', ')}`,
+      error: `"*" or an operation type: ${typeNames.join(', ')}`,
     }),
   )
   .default([]);
 
 const rule = z.strictObject({
-  /** Ids, not names: names can be changed by those who bear them. */
+  /** User ids rather than names, because users can change their names. */
   users: z.array(z.string().regex(/^[UW][A-Z0-9]+$/, 'id of a Slack user, e.g. "U012AB3CD"')).default([]),
   groups: z.array(z.string().regex(/^S[A-Z0-9]+$/, 'id of a Slack user group, e.g. "S012AB3CD"')).default([]),
-  /** Types of operations that they may start. */
+  /** Operation types that these users may start. */
   start: types,
-  /** Types of operations whose questions they may answer, and which they may pause, resume and abort. */
+  /** Operation types that these users may pause, resume and abort, and whose questions they may answer. */
   decide: types,
 });
 
 export const policySchema = z.strictObject({
-  /** Where every operation has its message. */
+  /** The channel in which the bot posts one message per operation. */
   channel: z.string().regex(/^[CG][A-Z0-9]+$/, 'id of a Slack channel, e.g. "C012AB3CD"'),
-  /** Folder of the recipes that `image bake` may name. */
+  /** Folder that contains the recipes available to `image bake`. */
   recipes: z.string().min(1).exactOptional(),
   rules: z.array(rule),
   ...deprecatedPolicyKeys,
@@ -40,12 +40,12 @@ export type SlackPolicy = z.output<typeof policySchema>;
 export type Permission = 'start' | 'decide';
 
 /**
- * @throws {ClientError} when there is no such file
- * @throws {InvalidInput} with path, value and what is expected
+ * @throws {ClientError} if the file does not exist
+ * @throws {InvalidInput} if the file is invalid
  */
 export function readPolicy(file: string): SlackPolicy {
   if (!existsSync(file)) {
-    throw new ClientError(EXIT.usage, `Cannot read the policy of the Slack bot: there is no "${file}"`);
+    throw new ClientError(EXIT.usage, `Cannot read the policy of the Slack bot: "${file}" does not exist`);
   }
   const where = `the Slack policy "${file}"`;
   const policy = parse(policySchema, parseYaml(readLimited(file), where, policySchema), where);
@@ -53,7 +53,7 @@ export function readPolicy(file: string): SlackPolicy {
   return policy;
 }
 
-/** True where one of the rules lets this person do it. `groups` are the ids of the groups they are a member of. */
+/** True if a rule grants the permission to the user. `groups` holds the ids of the user's groups. */
 export const mayDo = (
   { rules }: SlackPolicy,
   { user, groups }: { readonly user: string; readonly groups: ReadonlySet<string> },
@@ -66,7 +66,7 @@ export const mayDo = (
       (one[permission].includes('*') || one[permission].includes(type)),
   );
 
-/** True where any rule names them: they may look. */
+/** True if any rule lists the user or one of their groups, which grants read access. */
 export const isListed = (
   { rules }: SlackPolicy,
   { user, groups }: { readonly user: string; readonly groups: ReadonlySet<string> },

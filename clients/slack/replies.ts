@@ -1,4 +1,4 @@
-/** What the bot says to one person only. */
+/** Ephemeral replies, which only the requesting user sees. */
 import { describeError } from '../terminal/failures.ts';
 import type { Startable } from '../requests/request.ts';
 import { escaped, inline } from '../mrkdwn.ts';
@@ -7,7 +7,7 @@ import { code, section } from './text.ts';
 export const START_ACTION = 'start';
 export const DROP_ACTION = 'drop';
 
-/** What went wrong, in the words of the command line. */
+/** Formats an error for Slack with the same wording as the CLI. */
 export function refusalText(error: unknown): string {
   const { message, expectation, causes } = describeError(error);
   const lines = [`:no_entry: ${escaped(message)}`];
@@ -16,7 +16,7 @@ export function refusalText(error: unknown): string {
   return lines.join('\n');
 }
 
-/** A plan with the button that approves it; `value` comes back with the click. */
+/** Renders a plan with buttons to start or cancel it. Slack returns `value` with a click on Start. */
 export function planBlocks({ id, question, plan }: Startable, value: string, note?: string): object[] {
   return [
     ...(note === undefined ? [] : [section(note)]),
@@ -32,7 +32,7 @@ export function planBlocks({ id, question, plan }: Startable, value: string, not
           text: { type: 'plain_text', text: 'Start' },
           value,
         },
-        { type: 'button', action_id: DROP_ACTION, text: { type: 'plain_text', text: 'Leave it' } },
+        { type: 'button', action_id: DROP_ACTION, text: { type: 'plain_text', text: 'Cancel' } },
       ],
     },
   ];

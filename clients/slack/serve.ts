@@ -1,4 +1,4 @@
-/** Runs the Slack bot until it is told to end. */
+/** Runs the Slack bot until the process is signalled to stop. */
 import { withTemporal } from '../../connections/session.ts';
 import type { Sources } from '../requests/sources.ts';
 import { untilTold } from '../until-told.ts';
@@ -8,7 +8,7 @@ import { slackSettings } from './settings.ts';
 /**
  * Returns after SIGTERM or SIGINT.
  *
- * @throws {ClientError} before anything is answered, when a setting is missing or Slack refuses
+ * @throws {ClientError} at startup, if a setting is missing or Slack rejects it
  */
 export async function serveSlack(log: (line: string) => void, tool: Sources['tool']): Promise<void> {
   const settings = slackSettings();
@@ -16,7 +16,7 @@ export async function serveSlack(log: (line: string) => void, tool: Sources['too
     const bot = new SlackBot({ session, settings, log, tool });
     const port = await bot.start();
     const how = settings.delivery.kind === 'socket' ? 'in socket mode' : `on port ${port}, path ${PATH}`;
-    log(`the Slack bot answers ${how}; operations of namespace "${session.context.temporal.namespace}"`);
+    log(`the Slack bot is listening ${how}; Temporal namespace "${session.context.temporal.namespace}"`);
     await untilTold();
     await bot.stop();
   });

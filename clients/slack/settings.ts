@@ -1,10 +1,10 @@
-/** What the Slack bot is told: secrets from variables or files, the rest from its policy file. */
+/** The Slack bot's settings: secrets come from environment variables or files, the rest from the policy file. */
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { secret, type Environment } from '../secret.ts';
 import { readPolicy } from './policy.ts';
 import type { SlackPolicy } from './policy.ts';
 
-/** How Slack reaches the bot: requests that it signs, or a connection that the bot opens. */
+/** How events reach the bot: signed HTTP requests from Slack, or a Socket Mode connection. */
 export type Delivery =
   | { readonly kind: 'http'; readonly port: number; readonly signingSecret: string }
   | { readonly kind: 'socket'; readonly appToken: string };
@@ -13,7 +13,7 @@ export interface SlackSettings {
   readonly botToken: string;
   readonly delivery: Delivery;
   readonly policy: SlackPolicy;
-  /** Of the Web API, where it is not Slack's own; with a slash at its end. */
+  /** Overrides the base URL of the Slack Web API. Must end with a slash. */
   readonly apiUrl?: string;
 }
 
@@ -21,8 +21,8 @@ export interface SlackSettings {
  * Reads `SLACK_BOT_TOKEN`, `SLACK_SIGNING_SECRET` and `SLACK_APP_TOKEN` (each also as `…_FILE`, the path of a file
  * that holds it), `ZONEWRIGHT_SLACK_POLICY`, `ZONEWRIGHT_SLACK_PORT` and `SLACK_API_URL`.
  *
- * @throws {ClientError} naming the variable that is missing
- * @throws {InvalidInput} when the policy file is wrong
+ * @throws {ClientError} if a required variable is not set
+ * @throws {InvalidInput} if the policy file is invalid
  */
 export function slackSettings(env: Environment = process.env): SlackSettings {
   const botToken = required(env, 'SLACK_BOT_TOKEN', 'the token of the bot user (xoxb-…)');
@@ -38,7 +38,7 @@ export function slackSettings(env: Environment = process.env): SlackSettings {
   };
 }
 
-/** Socket mode where there is a token for it. */
+/** Uses Socket Mode if an app token is set, and HTTP otherwise. */
 function deliveryOf(env: Environment): Delivery {
   const appToken = secret(env, 'SLACK_APP_TOKEN');
   if (appToken !== undefined) return { kind: 'socket', appToken };

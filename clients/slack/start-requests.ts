@@ -1,4 +1,4 @@
-/** What people ask from Slack: a plan, a start, an explanation, a control. Knows nothing of how requests arrive. */
+/** Executes requests from Slack users (plan, start, list, explain, control), independently of the transport. */
 import { createHash } from 'node:crypto';
 import type { Client } from '@temporalio/client';
 import { z } from 'zod';
@@ -27,17 +27,17 @@ import { wordsOf } from './words.ts';
 export interface Asking {
   readonly user: string;
   readonly name: string;
-  /** Names this very request; the same when Slack delivers it again. */
+  /** Slack's trigger id, which is the same when Slack redelivers the request. */
   readonly trigger: string;
 }
 
 const approvalSchema = z.strictObject({ text: z.string(), hash: z.string(), request: z.string() });
 
-/** An id that no other request has. */
+/** Derives an idempotency key from the parts that identify a request. */
 export const requestId = (...parts: readonly string[]): string =>
   `slack-${createHash('sha256').update(parts.join('\n')).digest('hex').slice(0, 32)}`;
 
-const LONGEST_COMMAND = 1_500;
+const MAX_COMMAND_LENGTH = 1_500;
 const DURATION_OPTIONS = new Set(['soak', 'question-deadline']);
 
 export class Wishes {
@@ -62,57 +62,57 @@ export class Wishes {
     this.#commands = commands;
   }
 
-  /** Whatever was typed after `/zonewright`. */
-  async command(text: string, asking: Asking): Promise<Message> {
-    if (text.length > LONGEST_COMMAND)
-      throw new ClientError(EXIT.usage, 'Cannot read a command of this length');
+  /** Handles the text typed after `/zonewright`. */
+  async command(text: string, sender: Asking): Promise<Message> {
+    if (text.length > MAX_COMMAND_LENGTH)
+      throw new ClientError(EXIT.usage, `Cannot read a command longer than ${MAX_COMMAND_LENGTH} characters`);
     const { words } = wordsOf(text);
     const [verb = 'help', id = ''] = words;
     if (verb === 'help') return this.#help();
-    if (verb === 'list' && words.length === 1) return this.#list(asking);
-    if (verb === 'explain' && words.length === 2) return this.#explain(id, asking);
-    return this.#plan(text, asking);
+    if (verb === 'list' && words.length === 1) return this.#list(sender);
+    if (verb === 'explain' && words.length === 2) return this.#explain(id, sender);
+    return this.#plan(text, sender);
   }
 
-  /** Starts what the person has seen the plan of; another plan by now is shown instead. */
-  async approved(value: string, asking: Asking): Promise<Message> {
-    const { text, hash, request: wish } = approvalSchema.parse(JSON.parse(value));
-    const { request, asker } = await this.#prepare(text, asking);
+  /** Starts the plan that the user approved. If the plan has changed since, shows the new plan instead. */
+  async approved(value: string, sender: Asking): Promise<Message> {
+    const { text, hash, request: idempotencyKey } = approvalSchema.parse(JSON.parse(value));
+    const { request, asker: requester } = await this.#prepare(text, sender);
     if (request.hash !== hash) {
-      return this.#planMessage(request, text, asking, ':warning: The plan has changed since you saw it:');
+      return this.#planMessage(request, text, sender, ':warning: The plan has changed since you saw it:');
     }
-    await startOnce(this.#session.client, request, asker, wish);
-    const done = `Started ${inline(request.id)}: it goes on in <#${this.#policy.channel}>`;
+    await startOnce(this.#session.client, request, requester, idempotencyKey);
+    const done = `Started ${inline(request.id)}: follow it in <#${this.#policy.channel}>`;
     return { text: done, blocks: [section(done)] };
   }
 
-  /** @throws {ClientError} when the person may not do this to operations of the type that the message showed */
+  /** @throws {ClientError} if the user may not control operations of this operation's type */
   async mayControl(operation: string, { user }: Pick<Asking, 'user'>): Promise<void> {
     const { type } = await describeOperation(this.#session.client, operation);
     await this.#permissions.mustBeAllowed(user, 'decide', type);
   }
 
-  /** @returns the operation's answer */
-  async control(wish: Carried, reason: string, asking: Omit<Asking, 'trigger'>): Promise<string> {
-    await this.mayControl(wish.operation, asking);
-    const { control, operation, question, choice, request } = wish;
-    const by = { actor: slackActor(asking.user), actorName: asking.name, reason };
+  /** @returns the operation's reply to the control request */
+  async control(idempotencyKey: Carried, reason: string, sender: Omit<Asking, 'trigger'>): Promise<string> {
+    await this.mayControl(idempotencyKey.operation, sender);
+    const { control, operation, question, choice, request } = idempotencyKey;
+    const by = { actor: slackActor(sender.user), actorName: sender.name, reason };
     const what = control === 'decide' ? { question: question ?? '', choice: choice ?? '' } : {};
     return controlOperation(this.#session.client, operation, control, { ...by, ...what }, request);
   }
 
-  async #plan(text: string, asking: Asking): Promise<Message> {
-    const { request } = await this.#prepare(text, asking);
+  async #plan(text: string, sender: Asking): Promise<Message> {
+    const { request } = await this.#prepare(text, sender);
     const notes = [...wordsOf(text).options]
       .filter(([name]) => DURATION_OPTIONS.has(name))
       .flatMap(([, value]) => ambiguousDuration(value) ?? []);
     const note = notes.length === 0 ? undefined : `:warning: ${escaped(notes.join('; '))}`;
-    return this.#planMessage(request, text, asking, note);
+    return this.#planMessage(request, text, sender, note);
   }
 
-  #planMessage(request: Startable, text: string, asking: Asking, note?: string): Message {
-    const wish = requestId(asking.trigger, request.hash);
-    const value = payload({ text, hash: request.hash, request: wish });
+  #planMessage(request: Startable, text: string, sender: Asking, note?: string): Message {
+    const idempotencyKey = requestId(sender.trigger, request.hash);
+    const value = payload({ text, hash: request.hash, request: idempotencyKey });
     return { text: request.question, blocks: planBlocks(request, value, note) };
   }
 
@@ -120,14 +120,14 @@ export class Wishes {
     text: string,
     { user, name }: Asking,
   ): Promise<{ readonly request: Startable; readonly asker: Asker }> {
-    const said = wordsOf(text);
-    const { command, args } = findCommand(this.#commands, said);
+    const parsed = wordsOf(text);
+    const { command, args } = findCommand(this.#commands, parsed);
     await this.#permissions.mustBeAllowed(user, 'start', command.type);
-    const { options } = said;
+    const { options } = parsed;
     const fields = startFields((option) => options.get(option));
-    const asker = { actor: slackActor(user), actorName: name, ...fields };
+    const requester = { actor: slackActor(user), actorName: name, ...fields };
     const request = await command.prepare(this.#sources, { words: args, options, policy: this.#policy });
-    return { request, asker };
+    return { request, asker: requester };
   }
 
   async #explain(id: string, { user }: Asking): Promise<Message> {
@@ -137,11 +137,11 @@ export class Wishes {
     const { explanation, unpolled } = await explainOperation(client, id);
     const { text, blocks } = messageOf({ operation, explanation, progress: undefined, startedAt, endedAt });
     const notes = unpolled.map(
-      (queue) => `:warning: No worker polls ${inline(queue)}: what waits there does not move.`,
+      (queue) => `:warning: No Temporal worker polls ${inline(queue)}, so its tasks are stuck.`,
     );
     const last = explanation.decisions.map(
       ({ question, choice, ...by }) =>
-        `${escaped(personName(by))} decided ${inline(choice)} of ${inline(question)}`,
+        `${escaped(personName(by))} answered ${inline(question)} with ${inline(choice)}`,
     );
     const more = [...notes, ...last].map(section);
     return { text, blocks: [...blocks, ...more] };
@@ -157,8 +157,8 @@ export class Wishes {
   }
 
   #help(): Message {
-    const looks = ['/zonewright list', '/zonewright explain <operation>'];
-    const usages = [...looks, ...this.#commands.map(usageOf)].map((line) => inline(line));
+    const readOnly = ['/zonewright list', '/zonewright explain <operation>'];
+    const usages = [...readOnly, ...this.#commands.map(usageOf)].map((line) => inline(line));
     return plain(usages.join('\n'));
   }
 }
@@ -168,26 +168,26 @@ export const plain = (text: string): Message => ({
   blocks: [section(text)],
 });
 
-/** Starts it, unless this very wish has started it already. */
+/** Starts the operation, unless a request with the same idempotency key has already started it. */
 export async function startOnce(
   client: Client,
   request: Startable,
-  asker: Asker,
-  wish: string,
+  requester: Asker,
+  idempotencyKey: string,
 ): Promise<void> {
-  if (await startedBy(client, request.id, wish)) return;
+  if (await startedBy(client, request.id, idempotencyKey)) return;
   try {
-    await request.start(client, asker, wish);
+    await request.start(client, requester, idempotencyKey);
   } catch (error) {
     if (!(error instanceof ClientError) || error.exitCode !== EXIT.refused) throw error;
-    if (!(await startedBy(client, request.id, wish))) throw error;
+    if (!(await startedBy(client, request.id, idempotencyKey))) throw error;
   }
 }
 
-async function startedBy(client: Client, id: string, wish: string): Promise<boolean> {
+async function startedBy(client: Client, id: string, idempotencyKey: string): Promise<boolean> {
   const known = await describeWorkflow(client, id).catch((error: unknown) => {
     if (error instanceof ClientError) return undefined;
     throw error;
   });
-  return known?.memo?.['request'] === wish;
+  return known?.memo?.['request'] === idempotencyKey;
 }

@@ -1,16 +1,16 @@
-/** What of an operation is worth a line in its thread: who decided what, what failed, how it ended. */
+/** The replies in an operation's Slack thread: failures, questions, decisions, pauses and the outcome. */
 import { whoPaused, type Explanation, type Progress } from '../../domain/explain.ts';
 import { escaped, escapedLine, inline } from '../mrkdwn.ts';
 import { code, date, person } from './text.ts';
 
 export interface ThreadLine {
-  /** The same for the same event, whenever it is looked at. */
+  /** Identifies the event. Stable across polls, so that each reply is posted once. */
   readonly key: string;
   readonly text: string;
   readonly at: string;
 }
 
-/** Oldest first. */
+/** Returns the replies, oldest first. */
 export function threadOf(
   explanation: Explanation,
   progress: Progress | undefined,
@@ -37,7 +37,7 @@ const failures = (progress: Progress | undefined): ThreadLine[] =>
           {
             key: `failed:${step}:${endedAt}`,
             at: endedAt,
-            text: `:x: ${inline(step)} failed ${date(endedAt)}\n${code(error ?? 'it did not say why')}`,
+            text: `:x: ${inline(step)} failed ${date(endedAt)}\n${code(error ?? 'no error message')}`,
           },
         ]
       : [],
@@ -72,12 +72,12 @@ const pauses = ({ paused }: Explanation): ThreadLine[] =>
         },
       ];
 
-/** Blocked without a question: a progress deadline has passed. */
+/** An operation that is blocked without a question has missed a progress deadline. */
 const lateWaits = ({ state, question, waits }: Explanation): ThreadLine[] =>
   state !== 'blocked' || question !== undefined
     ? []
     : waits.map(({ what, since }) => ({
         key: `late:${what}:${since}`,
         at: since,
-        text: `:warning: nothing moves: it waits for ${escaped(what)} since ${date(since)}`,
+        text: `:warning: no progress: waiting for ${escaped(what)} since ${date(since)}`,
       }));

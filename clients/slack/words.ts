@@ -1,4 +1,4 @@
-/** What a person typed after `/zonewright`. */
+/** Parses the text typed after `/zonewright`. */
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { typed } from './text.ts';
 
@@ -12,10 +12,10 @@ export interface Words {
 const TOKEN = /(--[\w-]+=)?(?:"((?:[^"\\]|\\.)*)"|'([^']*)')|\S+/g;
 
 /**
- * Parts a command at its spaces, quotes kept together. Slack's own typography (curly quotes, a dash for two hyphens,
- * links and entities) is read as what was meant.
+ * Splits a command at spaces, keeping quoted text together. Undoes Slack's automatic formatting: curly quotes, a dash
+ * for two hyphens, links and entities.
  *
- * @throws {ClientError} for a quote that is never closed
+ * @throws {ClientError} for an unclosed quote
  */
 export function wordsOf(text: string): Words {
   const plain = typed(text)
@@ -24,7 +24,7 @@ export function wordsOf(text: string): Words {
     .replaceAll(/(^|\s)[—–](?=\w)/g, '$1--');
   const words: string[] = [];
   const options = new Map<string, string>();
-  let waiting: string | undefined;
+  let pendingOption: string | undefined;
   for (const [all, option = '', double, single] of plain.matchAll(TOKEN)) {
     const word = double?.replaceAll(/\\(["\\])/g, '$1') ?? single ?? all;
     if (double === undefined && single === undefined && /^(--[\w-]+=)?["']/.test(all)) {
@@ -33,10 +33,10 @@ export function wordsOf(text: string): Words {
     if (all.startsWith('--')) {
       const [name = '', ...value] = (option + word).slice(2).split('=');
       options.set(name, value.length > 0 ? value.join('=') : 'true');
-      waiting = value.length > 0 ? undefined : name;
-    } else if (waiting !== undefined) {
-      options.set(waiting, word);
-      waiting = undefined;
+      pendingOption = value.length > 0 ? undefined : name;
+    } else if (pendingOption !== undefined) {
+      options.set(pendingOption, word);
+      pendingOption = undefined;
     } else words.push(word);
   }
   return { words, options };

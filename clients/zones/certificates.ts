@@ -1,6 +1,6 @@
 /**
- * Reads when a zone's certificates expire. It asks the zone store and the zone proxy but no machine, so it works for machines
- * of every release, and when an expired certificate has already cut the zone off.
+ * Reads the expiry dates of a zone's certificates from the zone store and the zone proxy. It contacts no machine, so it
+ * works with every release, and even after an expired certificate has made the zone unreachable.
  */
 import { X509Certificate } from 'node:crypto';
 import { checkServerIdentity } from 'node:tls';
@@ -24,14 +24,14 @@ import { parseStored, readStored } from '../../domain/store/formats.ts';
 import { certificatesStep } from '../../domain/zone/steps/machine-steps.ts';
 import { machineNames, type ManifestEntry, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 
-/** A certificate, or a sentence that says why one could not be read. */
+/** A certificate's validity, or the reason why it could not be read. */
 type Finding = Validity | string;
 
 /** An S3 client has 50 connections. */
 const CONCURRENCY = 40;
 const PROXY_TIMEOUT_MS = 1_500;
 
-/** Never fails: what cannot be read is listed in `unchecked`. */
+/** Never rejects: certificates that cannot be read are listed in `unchecked`. */
 export async function readZoneCertificates(
   context: ZonewrightContext,
   manifest: Pick<ZoneManifest, 'made'>,
@@ -50,7 +50,7 @@ export async function readZoneCertificates(
   };
 }
 
-/** The signer's last answer to each machine holds the machine's certificates and those of the CAs. */
+/** The signer's last response to each machine contains the machine's certificates and the CA certificates. */
 async function storedCertificates(
   aws: Pick<AwsClients, 's3'>,
   manifest: Pick<ZoneManifest, 'made'>,
@@ -77,7 +77,7 @@ async function storedCertificates(
 function certificatesIn(text: string, machine: string, entry: ManifestEntry, seen: Set<string>): Validity[] {
   const { certificates, authorities } = readStored(machineCertificatesSchema, text, `"${entry.ref?.id}"`);
   const { facts } = parseStored(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
-  // Leaves out what may expire without harm: the bootstrap certificate, and those of services that have left the node.
+  // Skip certificates that may safely expire: the bootstrap certificate, and those of services that left the node.
   const lasting = certificateProfiles(
     parseStored(machineFactsSchema, facts, `the facts of ${machine}`),
   ).filter(({ neededUntil }) => neededUntil === undefined);
@@ -98,7 +98,7 @@ function validityOf(kind: CertificateKind, name: string, pem: string): Validity 
   return { kind, name, notBefore: Date.parse(validFrom), notAfter: Date.parse(validTo) };
 }
 
-/** Tries this computer first, because the address that borders dial may be reachable for them only. */
+/** Tries the local listen address first, because the advertised address may be reachable only from borders. */
 async function proxyCertificate({ zoneProxy }: ZonewrightContext): Promise<Finding[]> {
   if (zoneProxy === undefined) return [];
   const { listen, address } = zoneProxy;

@@ -1,4 +1,4 @@
-/** Charts are rendered by Helm when a zone is planned: what is approved is objects, and no release is left in the cluster. */
+/** Renders Helm charts at plan time, so the user approves plain objects and the cluster holds no Helm release. */
 import { execFile } from 'node:child_process';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
@@ -13,16 +13,16 @@ import { parseManifests } from './manifest-text.ts';
 import { objectsIn, type FoundObject, type FoundValue } from './manifest-files.ts';
 
 export interface Helm {
-  /** Path of the program, obtained where a zone has a chart. */
+  /** Resolves the path of the `helm` binary. Called only if the zone has a chart. */
   readonly program: () => Promise<string>;
   readonly kubernetesVersion: string;
 }
 
 /**
- * What `helm install` would create, each part in Helm's order.
+ * Renders what `helm install` would create, in Helm's install order.
  *
- * @param earlierApis what earlier entries of `resources` have defined, for `.Capabilities.APIVersions`
- * @throws {InvalidInput} with Helm's own words
+ * @param earlierApis APIs defined by earlier entries of `resources`, for `.Capabilities.APIVersions`
+ * @throws {InvalidInput} with Helm's error message
  */
 export async function renderChart(
   source: ResourceSource,
@@ -37,7 +37,7 @@ export async function renderChart(
     ]);
   const all = await render([], '--include-crds');
   const templates = await render([]);
-  // Only a count tells where crds/ ends: its files often have "# Source:" lines of their own.
+  // Find the end of crds/ by counting, because its files often contain "# Source:" lines of their own.
   const definitions = objectsIn(all.slice(0, all.length - templates.length));
   // Helm installs crds/ before it renders the templates.
   const defined = definitions.flatMap(({ object }) => definedApis(object));
@@ -62,7 +62,7 @@ export async function renderChart(
   };
 }
 
-/** The API server would choose a random suffix. This one is the same in every plan and every attempt, so the object is created once. */
+/** Replaces the API server's random `generateName` suffix with a deterministic one, so retries create no duplicates. */
 function nameGenerator(release: string): (prefix: string) => string {
   let count = 0;
   return (prefix) => `${prefix.slice(0, 58)}${sha256Hex(`${release}/${count++}`).slice(0, 5)}`;
@@ -96,7 +96,7 @@ function hookOf(document: unknown): HookAnnotations | undefined {
   };
 }
 
-/** The documents that `helm template` prints, each with the file of the chart that it is from. */
+/** Runs `helm template` and returns each document with the chart file that it came from. */
 async function template(
   { name, namespace, chart = '', values = {} }: ResourceSource,
   folder: string,
@@ -110,14 +110,14 @@ async function template(
     maxBuffer: MAX_RENDERED_BYTES,
     timeout: 120_000,
   });
-  // One that ends before it has read them says why.
+  // Ignore EPIPE: if Helm exits before reading the values, its own error is reported below.
   rendering.child.stdin?.on('error', () => undefined).end(exactJson(values));
   const { stdout } = await rendering.catch((cause: Error & { readonly stderr?: string }) => {
-    const said = (cause.stderr || cause.message).replace(/^Error: |\s*Use --debug.*/gm, '').trim();
-    const issue = { path: 'chart', value: chart, expected: `one that Helm renders: ${said}` };
+    const helmError = (cause.stderr || cause.message).replace(/^Error: |\s*Use --debug.*/gm, '').trim();
+    const issue = { path: 'chart', value: chart, expected: `a chart that Helm can render: ${helmError}` };
     throw new InvalidInput(chart, [issue], { cause });
   });
-  // Before the first file, Helm says what it has pulled from a registry.
+  // Skip the registry pull messages that Helm prints before the first file.
   const [, ...files] = stdout.split(/^---\n# Source: /m);
   return files.flatMap((file) => {
     const end = file.indexOf('\n');

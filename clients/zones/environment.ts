@@ -1,4 +1,4 @@
-/** Where the names of an environment lead, as its store and its hosted zone say it. */
+/** Reads which zone the environment's DNS records point at, from the zone store and Route 53. */
 import {
   ListResourceRecordSetsCommand,
   NoSuchHostedZone,
@@ -17,14 +17,14 @@ import { allPages } from '../../domain/pages.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { stillLed, type StillLed } from '../../domain/zone/dns/live-records.ts';
 
-/** `undefined` where nothing was ever promoted. */
+/** Returns `undefined` if no zone has ever been promoted. */
 export const readEnvironment = (
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
 ): Promise<EnvironmentRecord | undefined> =>
   readDocument(aws, { bucket, key: ENVIRONMENT_KEY }, environmentRecordSchema, 'record of the environment');
 
-/** All record sets of a hosted zone, as the operation will find them. */
+/** Lists all record sets of a hosted zone. */
 export const recordSetsOf = ({ route53 }: Pick<AwsClients, 'route53'>, HostedZoneId: string) =>
   allPages<ResourceRecordSet, object>(async (from) => {
     const page = await route53.send(new ListResourceRecordSetsCommand({ HostedZoneId, ...from }));
@@ -36,19 +36,19 @@ export const recordSetsOf = ({ route53 }: Pick<AwsClients, 'route53'>, HostedZon
     return { items: page.ResourceRecordSets ?? [], next: page.IsTruncated ? next : undefined };
   });
 
-/** Names of the environment that lead to a zone now. */
+/** Finds the environment's DNS names that currently point at a zone. */
 export function namesLedTo(
   aws: Pick<AwsClients, 'route53'>,
   { dns, environment }: ZonewrightContext,
   manifest: ZoneManifest,
 ): Promise<StillLed> {
-  const recordSets = (hostedZoneId: string) => recordSetsOf(aws, hostedZoneId).catch(noneWhereGone);
-  // Each resolver has seconds to answer: nothing else has to end this.
+  const recordSets = (hostedZoneId: string) => recordSetsOf(aws, hostedZoneId).catch(emptyIfZoneMissing);
+  // Never aborted: each DNS lookup has its own timeout of a few seconds.
   const { signal } = new AbortController();
   return stillLed(manifest, { recordSets, dns: new DnsLookup(dns), signal }, environment.names);
 }
 
-function noneWhereGone(error: unknown): [] {
+function emptyIfZoneMissing(error: unknown): [] {
   if (error instanceof NoSuchHostedZone) return [];
   throw error;
 }

@@ -5,9 +5,9 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { listManifestsFor } from './manifests.ts';
 
 /**
- * The manifest of a zone, by its name or its domain.
+ * Finds a zone's manifest by zone name or domain.
  *
- * @throws {ClientError} when there is no such zone
+ * @throws {ClientError} if the zone does not exist
  */
 export async function findZone(
   zone: string,
@@ -22,7 +22,7 @@ export async function findZone(
   });
 }
 
-/** @throws {ClientError} when there is no such zone, or it is not active */
+/** @throws {ClientError} if the zone does not exist or is not active */
 export async function activeZone(zone: string, context: ZonewrightContext): Promise<ZoneManifest> {
   const manifest = await findZone(zone, context);
   if (manifest.state === 'active') return manifest;

@@ -4,7 +4,8 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { hostedIndices } from '../../domain/zone/dns/delegation.ts';
-import { zoneName, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
+import { type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { listManifests } from './manifests.ts';
 
 type Context = Pick<ZonewrightContext, 'name' | 'environment' | 'store'>;

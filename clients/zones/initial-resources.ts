@@ -1,4 +1,4 @@
-/** From the manifests and charts that a zone's file names to the objects that its creation applies. */
+/** Renders the manifests and charts listed in a zone file into the Kubernetes objects that zone creation applies. */
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { hash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
@@ -34,23 +34,23 @@ import { renderChart, type Helm } from './charts.ts';
 import { readManifests } from './manifest-files.ts';
 
 export interface Rendered extends RenderedResources {
-  /** What the operation finds in the zone store. */
+  /** The document that is uploaded to the zone store for the operation. */
   readonly text: string;
   /** The objects that `text` has placeholders for, as a JSON list. Must leave this process only sealed. */
   readonly secrets?: string;
   /** For messages: the file and the name of each Secret. */
   readonly secretNames: readonly string[];
-  /** The objects that a border of 0.2.0 cannot be sent. */
+  /** The objects that are too large to send to a border running 0.2.0. */
   readonly tooLargeInline: readonly string[];
 }
 
 /** The API server refuses a larger request. */
 const MAX_OBJECT_BYTES = 3 * 2 ** 20;
-/** Characters of a compressed object that fit into a Temporal payload. */
+/** Maximum length of a compressed, base64-encoded object in a Temporal payload. */
 const MAX_INLINE_LENGTH = 24_000;
 
 /**
- * @param folder that of the zone's file
+ * @param folder the folder of the zone file
  * @throws {InvalidInput} naming each file and object that cannot be applied
  */
 export async function readResources(
@@ -61,7 +61,7 @@ export async function readResources(
   const existing = new Set<string>();
   const rendered = await together(
     'the initial resources',
-    sources.map((source) => () => within(source.name, read(source, folder, helm, existing))),
+    sources.map((source) => () => withEntryName(source.name, read(source, folder, helm, existing))),
   );
   const bytes = rendered.reduce((sum, { secrets = '' }) => sum + Buffer.byteLength(secrets), 0);
   if (bytes <= MAX_SEALED_BYTES) return rendered;
@@ -69,8 +69,8 @@ export async function readResources(
   throw new InvalidInput('the initial resources', [{ path: 'resources', value: `${bytes} bytes`, expected }]);
 }
 
-/** Says of each mistake in which of them it is. */
-async function within<T>(name: string, reading: Promise<T>): Promise<T> {
+/** Prefixes the path of each validation issue with the entry's name. */
+async function withEntryName<T>(name: string, reading: Promise<T>): Promise<T> {
   try {
     return await reading;
   } catch (cause) {
@@ -80,7 +80,7 @@ async function within<T>(name: string, reading: Promise<T>): Promise<T> {
   }
 }
 
-/** @param existing the namespaces and APIs that earlier entries create; this one's are added */
+/** @param existing the namespaces and APIs that earlier entries create; this entry's are added to it */
 async function read(
   source: ResourceSource,
   folder: string,
@@ -89,14 +89,15 @@ async function read(
 ): Promise<Rendered> {
   const { name, namespace, role, chart, path = '' } = source;
   if (hasValuesWithheld(source)) {
-    const expected = "the chart's own values: a zone does not store those of a chart with a Secret";
+    const expected =
+      "the chart's real values: the zone does not store the values of a chart that contains a Secret";
     throw new InvalidInput(name, [{ path: 'values', value: source.values, expected }]);
   }
   const apis = [...existing].filter((what) => what.includes('/'));
   const installation = chart
     ? await renderChart(source, folder, helm, apis)
     : { objects: await readManifests(path, folder) };
-  // Helm installs a chart that renders nothing; kubectl refuses to apply nothing.
+  // Helm accepts a chart that renders no objects, but kubectl rejects an empty manifest.
   if (!chart && installation.objects.length === 0)
     throw new InvalidInput(path, [{ path: 'path', value: path, expected: 'at least one object' }]);
   const planned = planStages(installation, namespace, existing);
@@ -143,7 +144,7 @@ function checkObjects(name: string, { objects, origins }: StagedDocument): strin
   return tooLargeInline;
 }
 
-/** Splits an entry into what is stored as it is and what is sealed. */
+/** Splits an entry into the objects stored in plain text and those that are sealed. */
 function separateSecrets(
   entry: string,
   document: StagedDocument,
@@ -163,7 +164,7 @@ function separateSecrets(
   return { text: exactJson(stored), secrets: exactJson(positions.map((at) => objects[at])), secretNames };
 }
 
-/** The specification as histories and the manifest may keep it. */
+/** Removes the values of charts that contain Secrets, so that the spec is safe for histories and the manifest. */
 export function withoutSecretValues(spec: ZoneSpec, rendered: readonly Rendered[]): ZoneSpec {
   if (spec.resources === undefined) return spec;
   const resources = spec.resources.map((source, at) =>
@@ -173,11 +174,11 @@ export function withoutSecretValues(spec: ZoneSpec, rendered: readonly Rendered[
 }
 
 /**
- * What the plan says of the resources. A border of 0.2.0 cannot read them from the store: it is sent the objects, and applies hooks
- * in their order without waiting for them.
+ * Describes the resources for the plan. A border running 0.2.0 cannot read them from the zone store: it receives the
+ * objects through Temporal, and applies hooks in order without waiting for them.
  *
- * @param image that the border will boot from
- * @throws {InvalidInput} if that border cannot be sent an object
+ * @param image the image that the border will boot from
+ * @throws {InvalidInput} if an object cannot be sent to that border
  */
 export function plannedResources(
   rendered: readonly Rendered[],
@@ -201,7 +202,7 @@ export function plannedResources(
   return rendered.map(({ name, digest, kinds }) => ({ name, digest, kinds }));
 }
 
-/** Puts them where the operation finds them that is told their hashes. */
+/** Uploads the rendered resources to the zone store, where the operation finds them by digest. */
 export const sendResources = async (
   { s3 }: Pick<AwsClients, 's3'>,
   Bucket: string,

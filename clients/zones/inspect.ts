@@ -1,4 +1,4 @@
-/** Questions that only a worker inside a zone can answer. They change nothing. */
+/** Read-only queries of a zone. Each runs as a short workflow, usually to reach the zone's Temporal worker. */
 import {
   ActivityFailure,
   ApplicationFailure,
@@ -23,36 +23,39 @@ import { MS_A_MACHINE, type ClusterHealth } from '../../domain/zone/state/health
 import { machineNames, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { directorsOf } from '../../domain/zone/state/witnesses.ts';
 
-const PATIENCE_MS = 20_000;
+const QUERY_TIMEOUT_MS = 20_000;
 
-/** What a node carries; `undefined` when nobody in its zone answers. */
+/** Lists the pods on a node. Returns `undefined` if the zone does not respond. */
 export const lookAtNode = (
   client: Client,
   { zone, node, instanceId }: RemovePlan,
 ): Promise<NodeLoad | undefined> => ask<NodeLoad>(client, 'LookAtNode', { zone, node, instanceId });
 
-/** What bears the tags of a zone: every kind is asked for, page by page. @throws {ClientError} when nobody answers */
+/** Lists all AWS resources tagged with a zone. @throws {ClientError} if no Temporal worker responds */
 export async function lookAtLostZone(client: Client, lost: LostZone): Promise<WipePlan> {
   const found = await ask<WipePlan>(client, 'LookAtLostZone', { ...lost }, 3 * MINUTE);
   if (found !== undefined) return found;
-  throw new ClientError(EXIT.failed, `Cannot look what bears the tags of "${lost.zone}": no worker answers`);
+  throw new ClientError(
+    EXIT.failed,
+    `Cannot list the resources tagged with "${lost.zone}": no Temporal worker is responding`,
+  );
 }
 
-/** What there is of a zone beside Temporal. @throws {ClientError} when nobody answers */
+/** Compares a zone's stored state with AWS, to plan its adoption. @throws {ClientError} if no worker responds */
 export async function lookAtFoundZone(
   client: Client,
   wanted: LostZone & { readonly remove: boolean },
 ): Promise<AdoptionPlan> {
   const found = await ask<AdoptionPlan>(client, 'LookAtFoundZone', { ...wanted }, 3 * MINUTE);
   if (found !== undefined) return found;
-  throw new ClientError(EXIT.failed, `Cannot look what there is of "${wanted.zone}": no worker answers`);
+  throw new ClientError(EXIT.failed, `Cannot inspect "${wanted.zone}": no Temporal worker is responding`);
 }
 
-/** What routers are told and how far they are; `undefined` when nobody in the zone answers. */
+/** Reads service discovery and how much of it each router has applied. `undefined` if the zone does not respond. */
 export const lookAtDiscovery = (client: Client, zone: string): Promise<DiscoveryState | undefined> =>
   ask<DiscoveryState>(client, 'LookAtDiscovery', { zone });
 
-/** How each instance of a service is; `undefined` when nobody in the zone answers. */
+/** Reads the state of each instance of a service. `undefined` if the zone does not respond. */
 export const lookAtService = (
   client: Client,
   zone: string,
@@ -60,78 +63,78 @@ export const lookAtService = (
 ): Promise<readonly InstanceState[] | undefined> =>
   ask<readonly InstanceState[]>(client, 'LookAtService', { zone, service });
 
-/** What a cluster has made in the account; `undefined` when nobody in the zone answers. */
+/** Lists the AWS resources that the cluster created. `undefined` if the zone does not respond. */
 export const lookAtClusterMade = (client: Client, zone: string): Promise<ClusterMade | undefined> =>
   ask<ClusterMade>(client, 'LookAtClusterMade', { zone });
 
-/** How each layer of a zone is; `undefined` when nobody in it answers. */
+/** Checks the health of each layer of a zone. `undefined` if the zone does not respond. */
 export function lookAtHealth(client: Client, manifest: ZoneManifest): Promise<ClusterHealth | undefined> {
   const machines = machineNames(manifest).length;
   const input = { zone: manifest.zone, directors: directorsOf(manifest), machines };
-  return ask<ClusterHealth>(client, 'LookAtHealth', input, PATIENCE_MS + machines * MS_A_MACHINE);
+  return ask<ClusterHealth>(client, 'LookAtHealth', input, QUERY_TIMEOUT_MS + machines * MS_A_MACHINE);
 }
 
-/** How the cluster of a zone is. @throws {ClientError} when nobody can tell */
+/** Reads the state of a zone's cluster. @throws {ClientError} if the zone does not respond */
 export async function lookAtZone(client: Client, zone: string): Promise<ClusterState> {
   const found = await ask<ClusterState>(client, 'LookAtZone', { zone });
   if (found !== undefined) return found;
   throw new ClientError(
     EXIT.failed,
-    'Nobody in the zone answers: the worker on its border is silent, or of an earlier version',
+    "The zone's Temporal worker on its border is not responding, or runs an older release",
   );
 }
 
-/** A task that has just come may be taken up in the next moment. */
-const JUST_COME_MS = 1_000;
+/** A task younger than this does not count as unclaimed, because a worker may be about to pick it up. */
+const PICKUP_GRACE_MS = 1_000;
 
 /**
- * What a workflow answers that is no operation; `undefined` when a worker that it needs is silent.
+ * Runs a query workflow and returns its result, or `undefined` if a Temporal worker that it needs does not respond.
  *
- * @throws {ClientError} when those are silent that carry out workflows: that says nothing about the zone
+ * @throws {ClientError} if no workflow worker is polling, which says nothing about the zone itself
  */
 export async function ask<T>(
   client: Client,
   type: string,
   input: Readonly<Record<string, unknown>> & { readonly zone: string },
-  patienceMs = PATIENCE_MS,
+  timeoutMs = QUERY_TIMEOUT_MS,
 ): Promise<T | undefined> {
   const handle = await client.workflow.start(type, {
     taskQueue: QUEUES.workflows,
     workflowId: `look-${input.zone}-${crypto.randomUUID()}`,
-    workflowExecutionTimeout: patienceMs,
+    workflowExecutionTimeout: timeoutMs,
     args: [input],
   });
-  const soon = AbortSignal.timeout(TAKEN_UP_MS);
+  const pickupTimeout = AbortSignal.timeout(TAKEN_UP_MS);
   try {
     return await client
-      .withAbortSignal(soon, () => handle.result() as Promise<T>)
+      .withAbortSignal(pickupTimeout, () => handle.result() as Promise<T>)
       .catch(async (error: unknown) => {
-        if (!soon.aborted || error instanceof WorkflowFailedError) throw error;
-        const [queue] = untakenQueues(await handle.describe(), JUST_COME_MS);
+        if (!pickupTimeout.aborted || error instanceof WorkflowFailedError) throw error;
+        const [queue] = untakenQueues(await handle.describe(), PICKUP_GRACE_MS);
         if (queue === undefined) return handle.result() as Promise<T>;
         if (queue === QUEUES.workflows) throw nobodyPolls(queue);
         return undefined;
       });
   } catch (error) {
-    if (isSilence(error)) return undefined;
+    if (isNoResponse(error)) return undefined;
     throw error;
   } finally {
-    await forget(client, handle.workflowId);
+    await deleteQueryWorkflow(client, handle.workflowId);
   }
 }
 
 /**
- * A question is no operation: nobody shall find hundreds of them among the workflows that people look through. As a
- * workflow it is still the simplest way to a worker in a zone, and the only one while the zone's keeper is busy or gone.
- * This ends it, too, where it still waits.
+ * Deletes a query workflow, terminating it if it is still running, so that queries do not clutter the workflow list.
+ * Queries are workflows because that is the simplest way to reach a zone's Temporal worker, and the only way while the
+ * zone's lock manager is busy or absent.
  */
-async function forget(client: Client, workflowId: string): Promise<void> {
+async function deleteQueryWorkflow(client: Client, workflowId: string): Promise<void> {
   const { namespace } = client.options;
   await client.workflowService.deleteWorkflowExecution({ namespace, workflowExecution: { workflowId } });
 }
 
-/** No answer came: there is no worker, it waits for something itself, or it is too old to have the activity. */
-function isSilence(error: unknown): boolean {
+/** True if the query got no response: the worker is absent, blocked, or too old to have the activity. */
+function isNoResponse(error: unknown): boolean {
   if (!(error instanceof WorkflowFailedError)) return false;
   const { cause } = error;
   return (

@@ -1,4 +1,4 @@
-/** Machines of a zone as its manifest lists them and as EC2 sees them. */
+/** Lists a zone's machines from its manifest, and reads their state from EC2. */
 import type { Instance } from '@aws-sdk/client-ec2';
 import type { AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -13,14 +13,14 @@ import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { instancesWith } from '../instances.ts';
 
 export interface ZoneMachine {
-  /** `worker-2` */
+  /** Machine name, e.g. `worker-2`. */
   readonly machine: string;
   readonly role: string;
-  /** Absent where a join was stopped before it had one. */
+  /** Absent if the join stopped before an instance was launched. */
   readonly instanceId?: string;
-  /** A name of it, and of a worker the name of its Node object. */
+  /** Host name. For a worker node, also the name of its Node object. */
   readonly node?: string;
-  /** Of a host that is not EC2's. */
+  /** IP address. Set only for a non-EC2 host. */
   readonly address?: string;
 }
 
@@ -40,9 +40,9 @@ export function machinesOf(manifest: ZoneManifest): ZoneMachine[] {
 }
 
 /**
- * The machine that a person means: by its name, its instance or its node.
+ * Finds a machine by its name, instance id or node name.
  *
- * @throws {ClientError} when the zone has no such machine
+ * @throws {ClientError} if the zone has no such machine
  */
 export function findMachine(manifest: ZoneManifest, name: string): ZoneMachine {
   const machines = machinesOf(manifest);
@@ -56,26 +56,26 @@ export function findMachine(manifest: ZoneManifest, name: string): ZoneMachine {
 }
 
 export interface MachineState extends ZoneMachine {
-  /** As EC2 says it: `running`, `stopped` ...; `gone` when it knows no such instance, `unknown` when it does not answer. */
+  /** EC2 state such as `running` or `stopped`; `gone` if the instance does not exist, `unknown` if EC2 is unreachable. */
   readonly state: string;
   readonly instanceType: string;
   readonly privateIp: string;
-  /** Empty where it has none. */
+  /** Empty if the machine has no public IP address. */
   readonly publicIp: string;
   readonly launchedAt: string;
 }
 
-/** What EC2 says of the machines now. */
+/** Reads the machines' current state from EC2. */
 export async function machineStates(
   { ec2 }: Pick<AwsClients, 'ec2'>,
   machines: readonly ZoneMachine[],
 ): Promise<MachineState[]> {
   const ids = machines.flatMap(({ instanceId }) => instanceId ?? []);
-  const seen = await instances(ec2, ids);
-  return machines.map((machine) => stateOf(machine, seen.get(machine.instanceId ?? ''), 'gone'));
+  const byId = await instances(ec2, ids);
+  return machines.map((machine) => stateOf(machine, byId.get(machine.instanceId ?? ''), 'gone'));
 }
 
-/** Machines of which only the manifest tells. */
+/** Marks the machines' state as `unknown`, for use when EC2 is unreachable. */
 export const unseenMachines = (machines: readonly ZoneMachine[]): MachineState[] =>
   machines.map((machine) => stateOf(machine, undefined, 'unknown'));
 
@@ -86,7 +86,7 @@ const stateOf = (machine: ZoneMachine, instance: Instance | undefined, otherwise
   privateIp: instance?.PrivateIpAddress ?? '',
   publicIp: instance?.PublicIpAddress ?? '',
   launchedAt: instance?.LaunchTime?.toISOString() ?? '',
-  // Only Kubernetes can say otherwise.
+  // A non-EC2 host counts as running. Only its Kubernetes node status can show a failure.
   ...(machine.address && {
     state: 'running',
     instanceType: OUTSIDE.instanceType,
@@ -94,9 +94,9 @@ const stateOf = (machine: ZoneMachine, instance: Instance | undefined, otherwise
   }),
 });
 
-/** A machine with what Kubernetes says of its node. */
+/** A machine and the status of its Kubernetes node. */
 export interface MachineView extends MachineState {
-  /** Null where it is no node, or nobody can tell: borders and directors are none. */
+  /** Null if the status is unknown or the machine is not a Kubernetes node, as with borders and directors. */
   readonly kubernetes: NodeState | null;
 }
 
@@ -109,11 +109,11 @@ export const withNodes = (
     kubernetes: nodes.find(({ instanceId }) => instanceId === machine.instanceId) ?? null,
   }));
 
-/** By a filter: an id that EC2 has forgotten would fail the whole request. */
+/** Uses a filter, because `InstanceIds` fails the whole request if one instance no longer exists. */
 async function instances(ec2: AwsClients['ec2'], ids: readonly string[]): Promise<Map<string, Instance>> {
-  const answers = batchesOf(ids, FILTER_VALUES).map((Values) =>
+  const batches = batchesOf(ids, FILTER_VALUES).map((Values) =>
     instancesWith(ec2, [{ Name: 'instance-id', Values }]),
   );
-  const found = (await Promise.all(answers)).flat();
+  const found = (await Promise.all(batches)).flat();
   return new Map(found.map((instance) => [instance.InstanceId ?? '', instance]));
 }

@@ -18,7 +18,7 @@ export interface FoundObject {
 }
 
 /**
- * @param folder that of the zone file
+ * @param folder the folder of the zone file
  * @throws {InvalidInput} naming each file and object that cannot be read
  */
 export async function readManifests(path: string, folder: string): Promise<FoundObject[]> {
@@ -41,7 +41,7 @@ export async function readManifests(path: string, folder: string): Promise<Found
   throw new InvalidInput(path, [{ path: 'path', value: relative(folder, kustomization), expected }]);
 }
 
-/** To `kubectl apply` a null field is an absent one. The API server would read a null label or ConfigMap entry as empty text. */
+/** `kubectl apply` treats null fields as absent. The API server would turn a null label or ConfigMap entry into "". */
 function withoutNulls(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutNulls);
   if (!isRecord(value)) return value;
@@ -49,7 +49,7 @@ function withoutNulls(value: unknown): unknown {
   return Object.fromEntries(entries.map(([key, item]) => [key, withoutNulls(item)]));
 }
 
-/** A file whatever its name is, or the manifests directly in a folder. A path that does not exist is tried as a pattern. */
+/** Resolves a path to a file, or to the manifests directly in a folder. A nonexistent path is tried as a glob. */
 async function filesAt(path: string, folder: string): Promise<string[]> {
   const exists = await stat(resolve(folder, path)).then(Boolean, () => false);
   const matches = exists ? [path] : [];
@@ -89,11 +89,11 @@ async function readBytes(file: string): Promise<Uint8Array> {
 }
 
 async function download(url: string): Promise<Uint8Array> {
-  const answer = await fetch(url, { signal: AbortSignal.timeout(120_000) });
-  if (!answer.ok) throw new Error(`the server answered ${answer.status} ${answer.statusText}`);
+  const response = await fetch(url, { signal: AbortSignal.timeout(120_000) });
+  if (!response.ok) throw new Error(`the server answered ${response.status} ${response.statusText}`);
   const chunks: Uint8Array[] = [];
   let length = 0;
-  for await (const chunk of (answer.body ?? []) as AsyncIterable<Uint8Array>) {
+  for await (const chunk of (response.body ?? []) as AsyncIterable<Uint8Array>) {
     length += chunk.length;
     if (length > MAX_RENDERED_BYTES) throw new Error(TOO_LARGE);
     chunks.push(chunk);
@@ -107,10 +107,10 @@ export interface FoundValue {
 }
 
 /**
- * The objects in some documents, with lists replaced by their items.
+ * Extracts the Kubernetes objects from documents, expanding lists into their items.
  *
- * @param nameFor makes a name from `generateName`, which Helm accepts and `kubectl apply` does not
- * @throws {InvalidInput} naming each document or item that is no object
+ * @param nameFor derives a name from `generateName`, which Helm accepts and `kubectl apply` does not
+ * @throws {InvalidInput} listing each document or item that is not a valid object
  */
 export function objectsIn(
   documents: readonly FoundValue[],
@@ -119,7 +119,7 @@ export function objectsIn(
   const issues: InputIssue[] = [];
   const objects = documents.flatMap(itemsOf).flatMap(({ value, origin }): FoundObject[] => {
     if (!isRecord(value)) {
-      // Not the value itself, which may be a stray secret.
+      // Report only the type, because the value may be a stray secret.
       const found = Array.isArray(value) ? 'a list' : `a ${typeof value}`;
       issues.push({ path: origin, value: found, expected: 'an object with apiVersion, kind and metadata' });
       return [];
@@ -139,7 +139,7 @@ export function objectsIn(
   return objects;
 }
 
-/** The items of `List`, `RoleList` and the like, at any depth. The API server leaves out the kind of an item in a typed list. */
+/** Recursively expands `List`, `RoleList` and the like. The API server omits `kind` from the items of a typed list. */
 function itemsOf({ value, origin }: FoundValue): FoundValue[] {
   if (!isRecord(value)) return [{ value, origin }];
   const { apiVersion, kind, metadata, items } = value;
@@ -154,7 +154,7 @@ function itemsOf({ value, origin }: FoundValue): FoundValue[] {
   });
 }
 
-/** Without what another cluster's API server wrote into an exported object: creating ignores it, server-side apply refuses it. */
+/** Drops the server-set fields of an exported object. A create ignores them, but server-side apply rejects them. */
 function metadataOf(
   given: unknown,
   nameFor?: (prefix: string) => string,

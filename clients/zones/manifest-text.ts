@@ -1,6 +1,7 @@
 /**
- * Reads the text of a manifest as kubectl and Helm do. Their parser, go-yaml v2, follows neither YAML 1.1 nor 1.2 exactly, so the
- * library only finds the structure here, and the values are resolved below. test/activities/resources-parity.test.ts compares the two.
+ * Parses manifests the way kubectl and Helm do. Their parser, go-yaml v2, follows neither YAML 1.1 nor 1.2 exactly, so
+ * the `yaml` library only parses the structure, and this file resolves the values.
+ * test/activities/resources-parity.test.ts compares the two parsers.
  */
 import { Composer, isAlias, isMap, isScalar, isSeq, Lexer, Parser, type CST, type Scalar } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -8,11 +9,11 @@ import { integerOf, parseExactJson } from '../../domain/input/exact-json.ts';
 
 export interface ManifestDocument {
   readonly value: unknown;
-  /** The line of its file where it starts. */
+  /** The line on which the document starts. */
   readonly line: number;
 }
 
-/** Values that aliases may add to one document. The API server accepts 3 MiB, which holds fewer. */
+/** Limit on the values that aliases may add to one document. More would exceed the API server's 3 MiB anyway. */
 const MAX_ALIASED_VALUES = 2_000_000;
 const MAX_DEPTH = 500;
 
@@ -23,7 +24,7 @@ export function decodeManifest(bytes: Uint8Array): string {
 }
 
 /**
- * The documents of a stream of YAML or JSON, without the empty ones.
+ * Parses a YAML or JSON stream, skipping empty documents.
  *
  * @throws {InvalidInput} naming the file and the line
  */
@@ -36,7 +37,7 @@ export function parseManifests(text: string, file: string): ManifestDocument[] {
       for (const { value, offset } of jsonStream(part) ?? yamlStream(part))
         if (value !== null) documents.push({ value, line: lineAt(offset) });
     } catch (cause) {
-      if (!(cause instanceof Unreadable)) throw cause;
+      if (!(cause instanceof ManifestSyntaxError)) throw cause;
       const path = `${file}, line ${lineAt(cause.offset)}`;
       throw new InvalidInput(file, [{ path, value: cause.message, expected: cause.expected }], { cause });
     }
@@ -45,7 +46,7 @@ export function parseManifests(text: string, file: string): ManifestDocument[] {
   return documents;
 }
 
-/** Gives the line of each offset, which must not decrease from call to call. */
+/** Returns a function that maps an offset to its line. Offsets must not decrease between calls. */
 function lineCounter(text: string, firstLine: number): (offset: number) => number {
   let line = firstLine;
   let at = 0;
@@ -55,7 +56,7 @@ function lineCounter(text: string, firstLine: number): (offset: number) => numbe
   };
 }
 
-class Unreadable extends Error {
+class ManifestSyntaxError extends Error {
   readonly offset: number;
   readonly expected: string;
 
@@ -71,7 +72,7 @@ interface Located {
   readonly offset: number;
 }
 
-/** JSON objects that follow each other, as `jq` writes them; `undefined` for any other text. */
+/** Parses concatenated JSON objects, as `jq` writes them. Returns `undefined` for any other text. */
 function jsonStream(text: string): Located[] | undefined {
   const found: Located[] = [];
   let offset = /^(---)?\s*/.exec(text)?.[0].length ?? 0;
@@ -99,8 +100,8 @@ function jsonStream(text: string): Located[] | undefined {
   return depth === 0 ? found : undefined;
 }
 
-const tooDeep = (offset: number): Unreadable =>
-  new Unreadable('deeply nested values', offset, `at most ${MAX_DEPTH} levels`);
+const tooDeep = (offset: number): ManifestSyntaxError =>
+  new ManifestSyntaxError('deeply nested values', offset, `at most ${MAX_DEPTH} levels`);
 
 function yamlStream(text: string): Located[] {
   // Directives belong to the next document, and change nothing for go-yaml.
@@ -109,7 +110,7 @@ function yamlStream(text: string): Located[] {
   const tokens = tokensOf(body.endsWith('\n') ? body : `${body}\n`);
   return [...composer.compose(tokens)].map(({ errors, contents }) => {
     const error = errors.find(({ message }) => !message.startsWith('Comments must be separated'));
-    if (error !== undefined) throw new Unreadable(error.message, error.pos[0]);
+    if (error !== undefined) throw new ManifestSyntaxError(error.message, error.pos[0]);
     return { value: new Resolver().resolve(contents), offset: contents?.range[0] ?? 0 };
   });
 }
@@ -141,7 +142,7 @@ function* tokensOf(text: string): Generator<CST.Token> {
 
 interface Anchored {
   readonly value: unknown;
-  /** How many values it has, with its aliases expanded. */
+  /** Number of values after expanding aliases. */
   readonly size: number;
 }
 
@@ -154,7 +155,7 @@ class Resolver {
   resolve(node: unknown): unknown {
     if (isAlias(node)) return this.#alias(node.source, node.range?.[0] ?? 0);
     if (!isScalar(node) && !isSeq(node) && !isMap(node)) return null;
-    // The size of a text counts too, since an alias repeats it.
+    // String length counts too, because each alias repeats the string.
     const before = this.#size;
     this.#size += isScalar(node) ? 1 + ((node.source?.length ?? 0) >> 4) : 1;
     let value: unknown;
@@ -167,14 +168,19 @@ class Resolver {
 
   #alias(name: string, offset: number): unknown {
     const anchored = this.#anchors.get(name);
-    if (anchored === undefined) throw new Unreadable(`*${name}`, offset, 'an alias of an earlier anchor');
+    if (anchored === undefined)
+      throw new ManifestSyntaxError(`*${name}`, offset, 'an alias of an earlier anchor');
     this.#size += anchored.size;
     this.#aliased += anchored.size;
     if (this.#aliased <= MAX_ALIASED_VALUES) return anchored.value;
-    throw new Unreadable(`*${name}`, offset, `aliases that expand to at most ${MAX_ALIASED_VALUES} values`);
+    throw new ManifestSyntaxError(
+      `*${name}`,
+      offset,
+      `aliases that expand to at most ${MAX_ALIASED_VALUES} values`,
+    );
   }
 
-  /** The last entry of a key wins, also where `<<` brings it in. Among the maps of one `<<` the first wins. */
+  /** The last entry for a key wins, even if it is merged in by `<<`. Among the maps of one `<<`, the first wins. */
   #entries(pair: { readonly key: unknown; readonly value: unknown }): [string, unknown][] {
     const key = this.resolve(pair.key);
     const value = this.resolve(pair.value);
@@ -183,10 +189,14 @@ class Resolver {
     if (key === '<<' && node?.type === 'PLAIN') {
       const maps = [value].flat().toReversed();
       if (maps.every(isRecord)) return maps.flatMap((map) => Object.entries(map));
-      throw new Unreadable('<<', offset, 'a map or a list of maps to merge');
+      throw new ManifestSyntaxError('<<', offset, 'a map or a list of maps to merge');
     }
     if (typeof key === 'object')
-      throw new Unreadable('a key that is null, a list or a map', offset, 'text or a number as a key');
+      throw new ManifestSyntaxError(
+        'a key that is null, a list or a map',
+        offset,
+        'text or a number as a key',
+      );
     return [[String(key as string | number | bigint | boolean), value]];
   }
 }
@@ -208,7 +218,7 @@ function scalarOf({ source: text = '', type, tag, range }: Scalar): unknown {
   if (/^(~|null|Null|NULL|)$/.test(text)) return null;
   if (TRUE.test(text) || FALSE.test(text)) return TRUE.test(text);
   if (/^([-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN))$/.test(text))
-    throw new Unreadable(text, range?.[0] ?? 0, 'a finite number, or text in quotes');
+    throw new ManifestSyntaxError(text, range?.[0] ?? 0, 'a finite number, or text in quotes');
   return (/^([-+\d]|\.\d)/.test(text) ? numberOf(text.replaceAll('_', '')) : undefined) ?? text;
 }
 

@@ -4,7 +4,7 @@ import { listFolders, readDocument } from '../../connections/zone-store.ts';
 import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
 import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
 
-/** Manifest of the zone `zone03`; undefined where there never was one. */
+/** Reads the manifest of a zone, e.g. `zone03`. Returns undefined if the zone never existed. */
 export const readManifest = (
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
@@ -13,10 +13,10 @@ export const readManifest = (
   readDocument(aws, { bucket, key: manifestKey(zone) }, zoneManifestSchema, 'manifest');
 
 /**
- * Manifests of all zones, destroyed ones included, in the order of their names.
+ * Reads the manifests of all zones, including destroyed ones, sorted by name.
  *
- * @param onUnreadable skips unreadable manifests and reports them. Without it they throw, which a caller needs if it
- *   concludes from the list that something is unused or free.
+ * @param onUnreadable if given, unreadable manifests are reported to it and skipped instead of throwing. Omit it when
+ *   using the list to conclude that something is unused or free.
  */
 export async function listManifests(
   aws: Pick<AwsClients, 's3'>,
@@ -31,7 +31,7 @@ export async function listManifests(
 }
 
 /**
- * The same for a caller that looks for one zone: unreadable manifests of other zones are skipped.
+ * Like `listManifests`, for a caller that needs one zone: unreadable manifests of other zones are skipped.
  *
  * @param zone name or domain
  * @throws {InvalidInput} if the manifest of this zone is unreadable

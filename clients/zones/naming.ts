@@ -19,7 +19,7 @@ import {
   type DelegationSet,
   type Naming,
 } from '../../domain/zone/dns/delegation.ts';
-import { zoneName } from '../../domain/zone/spec/spec.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { callerOf } from '../account.ts';
 
 type Aws = Pick<AwsClients, 'route53'>;

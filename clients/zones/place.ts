@@ -1,4 +1,4 @@
-/** Whether AWS has what the machines of a zone shall be, where they shall be. */
+/** Validates where a zone is placed: its availability zones, instance types and address ranges. */
 import { InvalidInput } from '../../domain/errors.ts';
 import { addressesOf, machinesIn } from '../../domain/zone/layout/layout.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
@@ -7,7 +7,7 @@ import { availabilityZones, placeMachines } from '../offers.ts';
 import { overlaps, parseCidr } from '../../domain/network/cidr.ts';
 import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 
-/** @throws {InvalidInput} naming zones and types that this account cannot have there */
+/** @throws {InvalidInput} listing the availability zones and instance types that this account cannot use */
 export async function mustBePlaced(
   aws: Pick<AwsClients, 'ec2'>,
   file: string,
@@ -30,9 +30,9 @@ export async function mustBePlaced(
 }
 
 /**
- * Zones of an environment may come to be peered. Their hosts may be in one network: an upgrade has the same range twice.
+ * Zones of an environment may be peered later. Only their `hosts` ranges may overlap, as they do during an upgrade.
  *
- * @throws {InvalidInput} where the VPC of one has addresses of the other's VPC or hosts
+ * @throws {InvalidInput} if one zone's VPC overlaps another zone's VPC or `hosts` range
  */
 export function mustBeApart(file: string, spec: ZoneSpec, others: readonly ZoneManifest[]): void {
   const own = addressesOf(spec).vpcCidr;

@@ -1,4 +1,4 @@
-/** From a person's zone file to the plan of a zone: finds out what the plan needs to know. Changes nothing. */
+/** Gathers what is needed to plan a zone from its zone file: account facts, DNS, image and quotas. Read-only. */
 import { dirname } from 'node:path';
 import type { AwsClients } from '../../connections/aws.ts';
 import { temporalFromMachines, type ZonewrightContext } from '../../connections/contexts.ts';
@@ -28,22 +28,22 @@ import { mustBePlaced } from './place.ts';
 import { withPrivateCharts } from './private-charts.ts';
 import { readZoneSpec, type ReadZoneSpec } from './read-spec.ts';
 
-/** An id that no image has: stands in the plan for the image that is still to be baked. */
+/** Placeholder AMI id in a plan whose image is not baked yet. */
 export const UNBAKED = 'ami-00000000';
 
 export interface PreparedZone {
   readonly spec: ZoneSpec;
-  /** The bake that must come first, where no verified image of the recipe exists. */
+  /** The bake that must run first if the recipe has no verified image. */
   readonly bake?: BakeRequest;
   /** What the plan needs besides the image. */
   readonly facts: Omit<ZoneFacts, 'imageId'>;
   readonly naming: Naming;
-  /** What the account has already of what it may have. */
+  /** The account's usage of the relevant quotas. */
   readonly quotas: readonly QuotaUse[];
-  /** What its Kubernetes begins with, to be sent before the operation begins. */
+  /** Initial Kubernetes resources. They must be uploaded before the operation starts. */
   readonly resources: readonly Rendered[];
   readonly imageId?: string;
-  /** Account of an image that was given by its id. */
+  /** The account that owns the image, if the image was specified by id. */
   readonly imageOwner?: string;
 }
 
@@ -53,9 +53,9 @@ export interface PrepareOptions {
 }
 
 /**
- * Finds out everything that the plan of a zone needs to know.
+ * Gathers and validates everything needed to plan a zone.
  *
- * @throws {InvalidInput} naming what is wrong in the file
+ * @throws {InvalidInput} if the zone file is invalid
  */
 export async function prepareZone(
   context: ZonewrightContext,
@@ -81,8 +81,8 @@ export async function prepareZone(
 }
 
 /**
- * @param architecture of the zone's image, where that is known
- * @throws {InvalidInput} naming what the region or the account does not have for the zone
+ * @param architecture the image's architecture, if known
+ * @throws {InvalidInput} if the region or the account's quotas cannot accommodate the zone
  */
 async function mustFitAccount(
   context: ZonewrightContext,
@@ -95,7 +95,7 @@ async function mustFitAccount(
   return mustHaveQuota(aws, context, file, needsOf(planOf(zone, UNBAKED).steps));
 }
 
-/** All that can be said of a zone's file without its image. @throws {InvalidInput} */
+/** Runs the checks of a zone file that need no image. @throws {InvalidInput} */
 export async function examineZone(context: ZonewrightContext, aws: AwsClients, file: string): Promise<void> {
   const { spec } = await readZoneSpec(file);
   refuseZoneCredentials(spec, file);
@@ -104,9 +104,9 @@ export async function examineZone(context: ZonewrightContext, aws: AwsClients, f
 }
 
 /**
- * The context says which environment its connections belong to; a zone of another one would land in the wrong account.
+ * A context connects to one environment. A zone of another environment would be created in the wrong account.
  *
- * @throws {InvalidInput} where the file is of another environment or region
+ * @throws {InvalidInput} if the file's environment or region differs from the context's
  */
 export function refuseOtherPlace(
   spec: ZoneSpec,
@@ -130,13 +130,13 @@ export function refuseOtherPlace(
 
 type FoundImage = Pick<PreparedZone, 'bake' | 'imageId' | 'imageOwner'> &
   ImageFacts & {
-    /** Of zonewright in it; absent where that is this one, or unknown. */
+    /** The zonewright release in the image. Absent if it is the current release or unknown. */
     readonly release?: string | undefined;
   };
 
 const factsIn = ({ architecture, kubernetes }: ImageFacts): ImageFacts => ({ architecture, kubernetes });
 
-/** The image that a zone's file names, or the bake that must come first. @throws {InvalidInput} where there is none */
+/** Finds the zone file's image, or the bake that must run first. @throws {InvalidInput} if there is no usable image */
 export async function imageOf(
   context: ZonewrightContext,
   aws: AwsClients,
@@ -178,13 +178,11 @@ export async function imageOf(
   return { ...facts, bake, ...(baked === undefined ? {} : { imageId: baked.id }) };
 }
 
-/** The plan of a prepared zone, with the image that it has or that was baked for it. */
+/** Plans a prepared zone with the given image. */
 export const planOf = ({ spec, facts }: Pick<PreparedZone, 'spec' | 'facts'>, imageId: string): ZonePlan =>
   planZone(spec, { ...facts, imageId }, nodeUserData);
 
-// What the plan of a zone needs to know of its account and of the domain above it.
-
-/** All but the image. @throws {InvalidInput} where the account is not made ready for zones */
+/** Gathers the plan's facts except the image. @throws {InvalidInput} if the account is not set up for zones */
 async function factsOf(context: ZonewrightContext, aws: AwsClients): Promise<Omit<ZoneFacts, 'imageId'>> {
   const [accountId, hostedZone] = await Promise.all([
     mustBeAccount(aws, context),
@@ -200,10 +198,10 @@ async function factsOf(context: ZonewrightContext, aws: AwsClients): Promise<Omi
 }
 
 /**
- * Hosted zone of this account that delegates the environment's zones: its own, or that of the nearest domain above it
- * where the environment has none. Undefined where others keep those records.
+ * Finds this account's hosted zone that delegates to the environment's zones: the environment's own hosted zone, or else
+ * that of its nearest parent domain. Returns undefined if those records are managed outside this account.
  *
- * @throws {InvalidInput} where it has one that the world does not see
+ * @throws {InvalidInput} if the environment's hosted zone is not delegated in public DNS
  */
 async function parentZoneOf(context: ZonewrightContext, aws: AwsClients): Promise<string | undefined> {
   const { domain } = context.environment;

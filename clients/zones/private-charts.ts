@@ -1,4 +1,4 @@
-/** Downloads the charts whose URLs have a credential. As an argument of Helm, it would be visible in the process list. */
+/** Downloads charts whose URLs contain credentials, which would show in the process list if passed to Helm. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,9 +14,9 @@ const TIMEOUT_MS = 120_000;
 const isPrivate = ({ chart }: ResourceSource): boolean => isChartUrl(chart) && hasUrlCredentials(chart);
 
 /**
- * Calls `use` with the same sources, in which each such chart is a temporary file.
+ * Calls `use` with the sources, each private chart replaced by a temporary file.
  *
- * @throws {InvalidInput} if one cannot be downloaded
+ * @throws {InvalidInput} if a chart cannot be downloaded
  */
 export async function withPrivateCharts<T>(
   sources: readonly ResourceSource[],
@@ -44,7 +44,7 @@ async function download({ name, chart = '' }: ResourceSource, folder: string): P
     await writeFile(path, archive);
     return path;
   } catch (error) {
-    // Not chained as a cause: the error of a malformed URL holds that URL.
+    // Do not chain the cause: the error for a malformed URL contains that URL.
     const expected = `a chart that can be downloaded (${reasonOf(error)})`;
     throw new InvalidInput(name, [{ path: `${name}: chart`, value: chart, expected }]);
   }

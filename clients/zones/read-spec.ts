@@ -11,23 +11,23 @@ import { readYamlFile } from '../yaml-file.ts';
 
 export interface ReadZoneSpec {
   readonly spec: ZoneSpec;
-  /** Absolute path of the recipe's folder, where the image is given by one. */
+  /** Absolute path of the recipe folder, if the image is specified by a recipe. */
   readonly recipeFolder?: string;
-  /** True where the file leaves out which zone it is. */
+  /** True if the file has no zone number, so the first free one was chosen. */
   readonly isFirstFree?: true;
 }
 
 /**
  * Reads a zone's specification from a YAML or JSON file.
  *
- * @param freeIndex asked where the file leaves out which zone it is and nothing else is wrong; such a file is refused without it
+ * @param freeIndex supplies the zone number if an otherwise valid file has none. If omitted, such a file is rejected.
  * @throws {InvalidInput} naming file, path, value and what was expected
  */
 export async function readZoneSpec(path: string, freeIndex?: () => Promise<number>): Promise<ReadZoneSpec> {
   return readWith(zoneSpecSchema, path, freeIndex);
 }
 
-/** The file of a zone that exists. Its version of Kubernetes does not have to be supported any more. */
+/** Reads the file of an existing zone, whose Kubernetes version may no longer be supported. */
 export const readExistingZoneSpec = (path: string): Promise<ReadZoneSpec> =>
   readWith(existingZoneSpecSchema, path);
 
@@ -53,7 +53,7 @@ const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
 
 const imageRecipe = z.object({ image: z.object({ recipe: z.string().min(1) }) });
 
-/** Looked up also where other things are wrong. */
+/** Works on the unvalidated document, so that a missing recipe is reported together with other errors. */
 async function findRecipeFolder(document: unknown, path: string): Promise<string | undefined> {
   const recipe = imageRecipe.safeParse(document).data?.image.recipe;
   if (recipe === undefined) return undefined;
@@ -61,7 +61,7 @@ async function findRecipeFolder(document: unknown, path: string): Promise<string
   const folder = resolve(dirname(path), recipe);
   const file = resolve(folder, 'recipe.yaml');
   if (await isFile(file)) return folder;
-  const expected = `a folder with a recipe.yaml; there is no "${file}". The built-in recipe is "${BUILTIN_RECIPE}"`;
+  const expected = `a folder with a recipe.yaml; "${file}" does not exist. The built-in recipe is "${BUILTIN_RECIPE}"`;
   throw new InvalidInput(path, [{ path: 'image.recipe', value: recipe, expected }]);
 }
 

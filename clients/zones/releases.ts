@@ -13,7 +13,7 @@ import {
   type Tags,
 } from '../../domain/zone/state/releases.ts';
 
-/** @param role only the machines of this role */
+/** @param role limits the result to machines of this role */
 export function machineReleases(
   aws: Pick<AwsClients, 'ec2' | 's3'>,
   manifest: Pick<ZoneManifest, 'made'>,

@@ -1,4 +1,4 @@
-/** Whether the Kubernetes of machines that join goes with that of those which are there. */
+/** Checks the Kubernetes version skew between joining machines and existing ones. */
 import type { AwsClients } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
@@ -8,10 +8,10 @@ import { skewOf } from '../../domain/zone/state/version-skew.ts';
 import { kubernetesIn } from '../images/source-image.ts';
 
 /**
- * Goes by the image of each machine: after an update that was aborted, that of the zone is not yet theirs.
+ * Uses each machine's own image, because after an aborted update machines may not run the zone's current image.
  *
- * @param known version of the zone's image, where that is still to be baked
- * @throws {InvalidInput} naming the machine that stands against it
+ * @param known the Kubernetes version of the zone's image, if that image is not baked yet
+ * @throws {InvalidInput} naming the machine whose version is incompatible
  */
 export async function mustKeepSkew(
   aws: Pick<AwsClients, 'ec2'>,
@@ -30,7 +30,7 @@ export async function mustKeepSkew(
   const running = Object.fromEntries(
     others.map(({ machine, image }) => [machine, versions.get(image) ?? version]),
   );
-  // An update has replaced all directors when its first worker joins.
+  // An update replaces all directors before the first worker node joins.
   const role = (['director', 'worker'] as const).find((one) =>
     plans.some(({ machine }) => machine.role === one),
   );

@@ -1,4 +1,4 @@
-/** The watch of a zone: begun, looked at and ended by people. */
+/** Starts, reads and stops a zone's watch: the workflow that automatically replaces failed machines. */
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { duration } from '../../domain/durations.ts';
 import { moment } from '../../domain/text/time.ts';
@@ -18,18 +18,18 @@ import { deleteObject, writeText } from '../../connections/zone-store.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
 
-/** What a person is told of it; the rules are absent once it has ended. */
+/** The state of a zone's watch. The rules are absent after the watch is stopped. */
 export type WatchState = { readonly zone: string; readonly watched: boolean } & Partial<
   Pick<KeptWatch, 'approvedBy' | keyof WatchRules>
 >;
 
-/** Another begins in the place of one that is there: the rules are those of the last who said any. */
+/** Starts the watch. An existing watch is replaced, so the most recent rules apply. */
 export async function beginWatch(client: Client, aws: S3, watch: KeptWatch): Promise<void> {
   await writeText(aws, watch.bucket, watchKey(watch.zone), watchText(watch));
   await client.workflow.start(WATCH_TYPE, watchOptions(watch));
 }
 
-/** @returns false where there was none */
+/** @returns false if the zone was not watched */
 export async function endWatch(
   client: Client,
   aws: S3,
@@ -46,7 +46,7 @@ export async function endWatch(
   }
 }
 
-/** What the watch of a zone says of itself; `null` where nobody watches it. */
+/** Reads the watch's status from its memo. Returns `null` if the zone is not watched. */
 export async function readWatch(client: Client, zone: string): Promise<Watched | null> {
   try {
     const { status, memo } = await client.workflow.getHandle(watchId(zone)).describe();
@@ -62,17 +62,17 @@ export const rulesText = ({
   most,
   approvedBy,
 }: WatchRules & Pick<KeptWatch, 'approvedBy'>): string =>
-  `a machine that is off for ${duration(afterMs)} is replaced, at most ${most} a day, as ${approvedBy} allows`;
+  `a machine that is down for ${duration(afterMs)} is replaced, at most ${most} a day, approved by ${approvedBy}`;
 
-/** As people read it, a line each. */
+/** Formats the watch's status as lines of text. */
 export const watchedLines = (watched: Watched): string[] => [
   rulesText(watched),
   ...watched.off.map(
     (one) =>
-      `${one.machine} is ${stateText(one)} since ${moment(one.since)} UTC${because(watched.failed[one.instanceId])}`,
+      `${one.machine} is ${stateText(one)} since ${moment(one.since)} UTC${failureSuffix(watched.failed[one.instanceId])}`,
   ),
   ...[watched.because, watched.unhealthy].flatMap((line) => line ?? []),
 ];
 
-const because = (failure: string | undefined): string =>
+const failureSuffix = (failure: string | undefined): string =>
   failure === undefined ? '' : `, and was not replaced: ${failure}`;
