@@ -1,3 +1,11 @@
+/**
+ * CleanUp: finishes the bookkeeping of operations that were terminated or timed out.
+ *
+ * 1. Write the missing record of each such operation.
+ * 2. For each one that did not work on a zone, list the resources it left behind, and delete them if requested.
+ *
+ * Neither step has an undo.
+ */
 import { sleep } from '@temporalio/workflow';
 import type { Left } from '../../activities/zone/sweep-queries.ts';
 import { mayBeRemoved, OWN_KINDS, type CutOff } from '../../domain/operations/terminated.ts';
@@ -5,35 +13,34 @@ import { operations, type OperationType } from '../../domain/operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
-/** More than these in one run would make its history long; the next run takes the others. */
-const MOST = 50;
-/** So often what comes to be late is looked for again. */
+/** Operations handled per run, to keep the history short. The next run handles the rest. */
+const MAX_OPERATIONS = 50;
+/** How often to repeat the deletion, because in-flight requests can create resources after it. */
 const MAX_ROUNDS = 4;
-/** Of what stays, as many as a history may carry. */
-const SHOWN = 100;
+/** Limit on the leftovers listed in the result, to keep the payload small. */
+const MAX_LISTED = 100;
 
 export interface CleanUpResult {
-  /** Operations that were terminated or ran out of time, which have their record now, and those that are forgotten. */
+  /** Operations that were terminated or timed out and now have a record, and those that Temporal no longer knows. */
   readonly cutOff: readonly Pick<CutOff, 'operation' | 'outcome' | 'zone'>[];
-  /** What they left and is there still. What belongs to a zone goes with the zone or its node. */
+  /** Their remaining resources. Resources of a zone are deleted with the zone or the node instead. */
   readonly left: readonly Left[];
   readonly removed: number;
 }
 
-/** Does what operations could not do any more that were ended from outside: says how they ended, and takes away what they left. */
 export const cleanUp = (raw: unknown): Promise<CleanUpResult> =>
   runOperation(operations.CleanUp, raw, async (operation, { remove, limitMs, environment }) => {
     const end = Date.now() + limitMs;
     const cutOff = await operation.act(
       'records.complete',
-      { most: MOST, environment },
-      'writing the records of operations that were cut off',
+      { most: MAX_OPERATIONS, environment },
+      'writing the records of terminated operations',
     );
     const left: Left[] = [];
     let removed = 0;
     for (const one of cutOff.filter(worksOnNoZone)) {
       const found = await operation.asStep(one.operation, () =>
-        clear(operation, one, { remove: remove && mayBeRemoved(one), end }),
+        sweepLeftovers(operation, one, { remove: remove && mayBeRemoved(one), end }),
       );
       left.push(...found.left);
       removed += found.removed;
@@ -43,14 +50,14 @@ export const cleanUp = (raw: unknown): Promise<CleanUpResult> =>
       outcome,
       ...(zone === undefined ? {} : { zone }),
     }));
-    return { cutOff: shown, left: left.slice(0, SHOWN), removed };
+    return { cutOff: shown, left: left.slice(0, MAX_LISTED), removed };
   });
 
-/** The parts of a zone are in its manifest: `zone destroy` and `node remove` know of them. */
+/** A zone's resources are in its manifest, so `zone destroy` and `node remove` clean those up. */
 const worksOnNoZone = ({ type, outcome }: CutOff): boolean =>
   outcome === 'unknown' || (type in operations && operations[type as OperationType].conflicts === 'nothing');
 
-async function clear(
+async function sweepLeftovers(
   operation: Operation,
   { operation: owner }: CutOff,
   { remove, end }: { readonly remove: boolean; readonly end: number },
@@ -58,11 +65,11 @@ async function clear(
   const sweep = { scope: { operation: owner }, kinds: OWN_KINDS };
   let removed = 0;
   for (let round = 1; ; round++) {
-    const { left, againAfterMs } = await operation.look('sweep', sweep, `looking for what ${owner} left`);
+    const { left, againAfterMs } = await operation.look('sweep', sweep, `listing the leftovers of ${owner}`);
     const isLast = round > MAX_ROUNDS || Date.now() + againAfterMs > end;
     if (!remove || left.length === 0 || isLast) return { left, removed };
-    const stay = await operation.act('sweep.remove', sweep, `removing what ${owner} left`);
-    removed += left.length - stay.length;
-    await sleep(againAfterMs, { summary: 'letting late requests land' });
+    const remaining = await operation.act('sweep.remove', sweep, `deleting the leftovers of ${owner}`);
+    removed += left.length - remaining.length;
+    await sleep(againAfterMs, { summary: 'waiting for in-flight AWS requests' });
   }
 }

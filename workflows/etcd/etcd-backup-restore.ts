@@ -1,3 +1,11 @@
+/**
+ * EtcdBackupRestore: backs up a zone's etcd and proves the backup by restoring it.
+ *
+ * 1. Create the backup's folder in the zone store. Undo: delete the folder and its contents.
+ * 2. Stream a snapshot into the folder, and record its metadata.
+ * 3. Restore the snapshot into a scratch etcd and compare. From here on the backup is kept.
+ * 4. Delete the backups that the retention rules no longer keep. No undo; a failure is only reported.
+ */
 import { TemporalFailure } from '@temporalio/workflow';
 import {
   backupFolder,
@@ -17,22 +25,21 @@ import { applyPlan } from '../runtime/steps.ts';
 export interface EtcdBackupResult {
   readonly backup: string;
   readonly verdict: ProofRecord['verdict'];
-  /** What kept it from being proven in full, in words; empty when it is. */
+  /** The checks that could not be made, as text. Empty if the backup is fully proven. */
   readonly notCompared: string;
   readonly snapshot: Pick<SnapshotRecord, 'key' | 'versionId' | 'bytes' | 'sha256' | 'keys' | 'lastRevision'>;
-  /** Backups that retention removed; or why it could not, which takes nothing from the new one. */
+  /** Backups that retention deleted. If retention failed, `notRemoved` says why; the new backup is still valid. */
   readonly removed: readonly string[];
   readonly notRemoved?: string;
 }
 
-/** Backs up etcd, proves the backup by restoring it, and removes those that nobody needs any more. */
 export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
   runOperation(operations.EtcdBackupRestore, raw, async (operation, input) => {
     const { zone, bucket, limitMs } = input;
     const backup = operation.id;
     const origin = await activeZone(operation, bucket, zone);
     const snapshot = await backUp(operation, origin, bucket, limitMs / 2);
-    // A person may have it proven again; what is rolled back is the backup.
+    // The user may retry the proof. A rollback deletes the backup.
     const { verdict, checks } = await operation.orDecide('proof', () =>
       operation.asStep(
         'proof',
@@ -41,7 +48,7 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
       ),
     );
     keepBackup(operation);
-    const retained = await retain(operation, input);
+    const retained = await applyRetention(operation, input);
     const { key, versionId, bytes, sha256, keys, lastRevision } = snapshot;
     return {
       backup,
@@ -52,7 +59,7 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     };
   });
 
-/** A backup of the operation's own name, not proven yet; undone with the operation. */
+/** Takes a backup named after the operation. It is not proven yet, and is deleted if the operation rolls back. */
 export async function backUp(
   operation: Operation,
   origin: BackupOrigin,
@@ -76,7 +83,7 @@ export async function backUp(
       },
     );
   const record = await operation.asStep('snapshot', stream, 'streaming etcd to the zone store');
-  await operation.act('backup.settle', { bucket, folder, record }, 'writing down what it holds');
+  await operation.act('backup.settle', { bucket, folder, record }, 'recording the snapshot metadata');
   return record;
 }
 
@@ -94,22 +101,22 @@ const claimStep = (operation: Operation, origin: BackupOrigin, bucket: string): 
     step: 'folder',
     kind: 'etcd-backup',
     name: `${origin.domain}-backup`,
-    summary: `making the folder of backup ${operation.id}`,
+    summary: `creating the folder of backup ${operation.id}`,
     plan: { bucket, folder: backupFolder(origin.zone, operation.id), claim },
   };
 };
 
 const RETENTION_MS = 5 * 60_000;
 
-/** Older backups may go because this one is there. */
+/** Exempts the backup from rollback, because retention may now delete older backups in its favour. */
 export const keepBackup = (operation: Operation): void =>
   operation.keep(`backup ${operation.id} is proven`, 'etcd-backup');
 
-async function retain(
+async function applyRetention(
   operation: Operation,
   { bucket, zone, retention }: InputOf<'EtcdBackupRestore'>,
 ): Promise<Pick<EtcdBackupResult, 'removed' | 'notRemoved'>> {
-  const summary = 'removing backups that no rule keeps';
+  const summary = 'deleting expired backups';
   const options = { giveUpMs: RETENTION_MS };
   try {
     const { removed } = await operation.asStep(

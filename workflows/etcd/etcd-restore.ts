@@ -1,3 +1,13 @@
+/**
+ * EtcdRestore: restores a zone's etcd from a proven backup onto a new director.
+ *
+ * 1. Take and prove a safety backup of the current etcd. If etcd is down, ask whether to continue without one.
+ * 2. Stop the old director. Undo: start it again.
+ * 3. Copy the snapshot for the new director, and launch that director. Undo: delete both.
+ * 4. Check the zone's health, re-register its nodes and refill service discovery.
+ * 5. Delete the snapshot copy.
+ * 6. Commit point: terminate the old director and delete its resources.
+ */
 import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import type { BackupOrigin } from '../../domain/etcd/backup.ts';
@@ -29,41 +39,37 @@ export interface EtcdRestoreResult {
   readonly backup: string;
   readonly director: { readonly machine: string; readonly instanceId: string };
   readonly replaced: string;
-  /** The backup of what was there before; absent where there was no etcd to back up. */
+  /** The safety backup taken before the restore. Absent if etcd was down. */
   readonly safety?: string;
-  /** Revision that the restored etcd had when it was looked at. */
+  /** The restored etcd's revision at the time of the health check. */
   readonly revision: string;
 }
 
-const PASSING: readonly Kind[] = ['instance-halt', 'snapshot-copy'];
+const TEMPORARY_KINDS: readonly Kind[] = ['instance-halt', 'snapshot-copy'];
 
-/**
- * Brings a zone's etcd back from a proven backup on a fresh director. Until the zone works again the old director is
- * only halted: whatever ends the restore before that starts it again.
- */
 export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
   runOperation(operations.EtcdRestore, raw, async (operation, input) => {
     const plan = await planned(operation, 'EtcdRestore', input);
     await approve(operation, plan.hash, `restore etcd of ${plan.domain} from ${plan.backup}`);
     const { zone, domain, zoneCreatedAt } = plan;
-    const safety = await saveWhatIsThere(operation, { zone, domain, zoneCreatedAt }, input);
-    const left = safety === undefined ? undefined : await leaveMark(operation, input.zone);
+    const safety = await takeSafetyBackup(operation, { zone, domain, zoneCreatedAt }, input);
+    const left = safety === undefined ? undefined : await writeMarker(operation, input.zone);
     const bumpRevision = revisionBump(plan.snapshot, [...plan.seen, left?.revision ?? '0'], Date.now());
     const manifest = zoneParts(operation, input, plan.steps);
     await manifest.hold();
-    const made = await applyPlan(operation, await stepsNow(operation, plan, bumpRevision), {
+    const refs = await applyPlan(operation, await stepsToRun(operation, plan, bumpRevision), {
       refs: new Map(Object.entries(plan.uses)),
-      ledger: withoutPassing(manifest),
+      ledger: withoutTemporaryKinds(manifest),
     });
     const discovery = await restoredDiscovery(operation, input);
     const { machine } = plan;
-    const instanceId = mustRef(made, instanceStep(machine.name));
+    const instanceId = mustRef(refs, instanceStep(machine.name));
     const restored = { instanceId, mark: left?.mark, seed: discovery.seed };
     const { revision } = await zoneWorks(operation, input, plan, restored);
     await discovery.works();
     keepBackup(operation);
-    await removeCopy(operation);
-    await removeOld(operation, input, plan, manifest);
+    await deleteSnapshotCopy(operation);
+    await deleteOldDirector(operation, input, plan, manifest);
     return {
       zone: input.zone,
       backup: plan.backup,
@@ -74,29 +80,29 @@ export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
     };
   });
 
-/** What is there only until the zone works again is no part of it. */
-const withoutPassing = (ledger: Ledger): Ledger => ({
+/** Keeps resources that exist only during the restore out of the zone manifest. */
+const withoutTemporaryKinds = (ledger: Ledger): Ledger => ({
   ...ledger,
   begin: async (begun) => {
-    if (!PASSING.includes(begun.kind)) await ledger.begin(begun);
+    if (!TEMPORARY_KINDS.includes(begun.kind)) await ledger.begin(begun);
   },
-  note: (made) => {
-    if (!PASSING.includes(made.kind)) ledger.note(made);
+  note: (refs) => {
+    if (!TEMPORARY_KINDS.includes(refs.kind)) ledger.note(refs);
   },
 });
 
-/** A director that stands still already is not halted, so that giving up does not start it. */
-async function stepsNow(
+/** The steps to run. Skips stopping a director that is already stopped, so that a rollback does not start it. */
+async function stepsToRun(
   operation: Operation,
   { steps: planned, old }: RestorePlan,
   bumpRevision: number,
 ): Promise<RestorePlan['steps']> {
   const { instanceId, machine } = old;
-  // Only now is it known which revisions the etcd that is replaced has had.
+  // The revision bump depends on the old etcd's latest revision, which was unknown at planning time.
   const steps = planned.map((step) =>
     step.kind === 'snapshot-copy' ? { ...step, plan: { ...step.plan, bumpRevision } } : step,
   );
-  const { state } = await operation.look('instance.look', { instanceId }, `looking at ${machine}`);
+  const { state } = await operation.look('instance.look', { instanceId }, `describing ${machine}`);
   if (state === 'running' || state === 'pending') return steps;
   const halt = haltStep(machine);
   return steps
@@ -104,32 +110,30 @@ async function stepsNow(
     .map((step) => ({ ...step, after: (step.after ?? []).filter((name) => name !== halt) }));
 }
 
-// What a restore takes away once the zone works again.
+const COMMIT_REASON = 'the old director is being terminated';
 
-const NO_RETURN = 'the director that was replaced is being terminated';
-
-/** All that is in etcd lies in it; once the member has begun nobody needs it. */
-async function removeCopy(operation: Operation): Promise<void> {
+/** The copy holds all of etcd's data, and is not needed once the new member has started. */
+async function deleteSnapshotCopy(operation: Operation): Promise<void> {
   const stuck = await operation.undoNow('snapshot-copy');
   if (stuck.length > 0)
     throw ApplicationFailure.nonRetryable('Cannot remove the copy of the snapshot', 'Leftover');
 }
 
-/** What is left of the old director: its machine, what it was given, and what it wrote. */
-async function removeOld(
+/** Deletes the old director's instance, its other resources and the files it uploaded. */
+async function deleteOldDirector(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
   { old }: RestorePlan,
   manifest: ReturnType<typeof zoneParts>,
 ): Promise<void> {
   const wanted = { bucket, key: manifestKey(zone), prefixes: [machineFolder(old.machine)] };
-  const parts = await operation.look('manifest.parts', wanted, `reading the parts of ${old.machine}`);
-  // What it was of an etcd went with that etcd.
+  const parts = await operation.look('manifest.parts', wanted, `reading the resources of ${old.machine}`);
+  // Resources inside the cluster, such as its etcd membership, disappeared with the old etcd.
   const left = parts.filter(({ kind }) => !(ZONE_KINDS as readonly Kind[]).includes(kind));
-  await operation.pastReturn(NO_RETURN, async () => {
+  await operation.pastReturn(COMMIT_REASON, async () => {
     await operation.orDecide(`removing ${old.machine}`, async () => {
       const stuck = await unwind(
-        // The machine first: what it was given lies in its way.
+        // The instance goes first, because its other resources cannot be deleted while it uses them.
         left.map((part) => undoOfPart(part, part.kind === 'instance' ? 2 : 1, zone)),
         operation,
       );
@@ -140,17 +144,17 @@ async function removeOld(
   });
 }
 
-/** How long an etcd may be silent before it is taken for dead. */
-const DEAD_MS = 2 * MINUTE;
+/** How long etcd may fail to respond before it is considered down. */
+const ETCD_TIMEOUT_MS = 2 * MINUTE;
 
-/** A proven backup of what there is now; where nothing answers, a person says whether to go on without one. */
-async function saveWhatIsThere(
+/** Takes and proves a backup of the current etcd. If etcd is down, asks the user whether to continue without one. */
+async function takeSafetyBackup(
   operation: Operation,
   origin: BackupOrigin,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
 ): Promise<string | undefined> {
-  const silent = await silence(operation, zone);
-  if (silent === undefined) {
+  const outage = await etcdOutage(operation, zone);
+  if (outage === undefined) {
     await backUp(operation, origin, bucket, 60 * MINUTE);
     await operation.orDecide('proof', () =>
       operation.asStep(
@@ -163,23 +167,24 @@ async function saveWhatIsThere(
   }
   const choice = await operation.ask({
     id: 'no-safety-backup',
-    text: `etcd of ${origin.domain} does not answer (${silent}), so what is in it cannot be backed up first. Restore all the same?`.slice(
+    text: `etcd of ${origin.domain} is not responding (${outage}), so it cannot be backed up first. Restore anyway?`.slice(
       0,
       500,
     ),
     choices: ['restore', 'abort'],
     default: 'abort',
   });
-  if (choice !== 'restore') throw declined('Nothing is restored over an etcd that could not be backed up');
+  if (choice !== 'restore')
+    throw declined('The restore was declined because etcd could not be backed up first');
   return undefined;
 }
 
-/** Why etcd does not answer; `undefined` when it does. */
-async function silence(operation: Operation, zone: string): Promise<string | undefined> {
-  const what = 'etcd to answer, so that what is in it can be backed up';
-  const then = 'you are asked whether to go on';
+/** Returns why etcd is not responding, or `undefined` if it responds. */
+async function etcdOutage(operation: Operation, zone: string): Promise<string | undefined> {
+  const what = 'etcd to respond, so that it can be backed up';
+  const then = 'you are asked whether to continue';
   try {
-    await operation.within('etcd.answers', {}, { what, then, giveUpMs: DEAD_MS, zone });
+    await operation.within('etcd.answers', {}, { what, then, giveUpMs: ETCD_TIMEOUT_MS, zone });
     return undefined;
   } catch (error) {
     if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
@@ -187,6 +192,6 @@ async function silence(operation: Operation, zone: string): Promise<string | und
   }
 }
 
-/** Written after every backup that can be restored: the restored etcd must not have it. */
-const leaveMark = (operation: Operation, zone: string) =>
-  operation.act('etcd.mark', { mark: operation.id }, 'marking the etcd of now', zone);
+/** Writes a marker key that no restorable backup contains. Its absence later shows that etcd was really replaced. */
+const writeMarker = (operation: Operation, zone: string) =>
+  operation.act('etcd.mark', { mark: operation.id }, 'writing a marker to the current etcd', zone);

@@ -11,7 +11,7 @@ export interface ZoneBackup {
   readonly backup: string;
 }
 
-/** Which zone this is; one that is not there or being made or destroyed is refused. */
+/** Reads the zone's identity from its manifest. Throws `Conflict` unless the zone is active. */
 export async function activeZone(operation: Operation, bucket: string, zone: string): Promise<BackupOrigin> {
   const name = { bucket, key: manifestKey(zone) };
   const found = await operation.look('manifest.summary', name, 'reading the manifest');
@@ -25,11 +25,11 @@ export async function activeZone(operation: Operation, bucket: string, zone: str
 }
 
 /**
- * Restores a backup into a scratch etcd on the zone's border and compares.
+ * Proves a backup: restores it into a scratch etcd on the zone's border and compares the contents.
  *
- * @param limitMs how long it may take in all
- * @returns proven, or partly: nothing differs, and not everything could be compared
- * @throws {ApplicationFailure} `GateFailed`, saying what differs
+ * @param limitMs overall timeout
+ * @returns the proof; "partly proven" means that nothing differs but some checks could not be made
+ * @throws {ApplicationFailure} `GateFailed`, listing the differences
  */
 export async function prove(
   operation: Operation,
@@ -39,13 +39,13 @@ export async function prove(
   const folder = backupFolder(zone, backup);
   const input = { bucket, folder, backup, operation: operation.id };
   const proof = await operation.waitFor('etcd.prove', input, {
-    what: 'a scratch etcd to be restored from it and compared',
+    what: 'the backup to be restored into a scratch etcd and compared',
     giveUpMs: limitMs,
     attemptMs: limitMs,
     progressMs: Math.min(limitMs / 2, 15 * MINUTE),
     zone,
   });
-  await operation.act('backup.proven', { bucket, folder, proof }, 'writing down what was found');
+  await operation.act('backup.proven', { bucket, folder, proof }, 'recording the result of the proof');
   // A border of 0.1.0 says "proven" even if it could not compare everything.
   if (proof.verdict === 'proven' && proof.checks.some(({ outcome }) => outcome === 'not compared'))
     return { ...proof, verdict: 'partly proven' };

@@ -8,16 +8,16 @@ import { recordedOf } from '../manifest/services.ts';
 import { catchUp } from '../manifest/catch-up.ts';
 
 export interface RestoredDiscovery {
-  /** Lets everybody in but routers, and says how services are reached. */
+  /** Grants all agents except routers access to discovery, and writes the service definitions. */
   readonly seed: () => Promise<void>;
-  /** Lets routers in once all that runs is announced; returns when they route by it. */
+  /** Grants routers access once every running instance is registered. Returns when they have loaded the routes. */
   readonly works: () => Promise<void>;
 }
 
 /**
- * The discovery etcd of a fresh director is empty: who may announce comes from the manifest, how services are reached
- * from their record, presence from the agents. Routers keep what they have loaded, and are let in last, so that none
- * sees half of it.
+ * Refills the discovery etcd, which is empty on a new director. Members come from the manifest, service definitions from
+ * the services record, and registrations from the agents. Routers keep their last configuration and get access last, so
+ * that they never load an incomplete state.
  */
 export async function restoredDiscovery(
   operation: Operation,
@@ -30,52 +30,53 @@ export async function restoredDiscovery(
     operation,
     { zone, bucket },
     steps,
-    'reading who is a member of discovery',
+    'reading the members of service discovery',
   );
-  const services = await operation.look('services.names', { bucket, zone }, 'reading which services it has');
+  const services = await operation.look('services.names', { bucket, zone }, 'listing the services');
   const recorded = await recordedOf(operation, { bucket, zone }, services);
   const members = parts.map(({ plan }) => discoveryMember.plan.parse(plan));
   return {
     seed: async () => {
-      await letIn(operation, zone, 'agents', members.map(withheld));
+      await grantAccess(operation, zone, 'agents', members.map(withoutRouterAccess));
       await catchUp(operation, zone, 'add', {
         step: 'discovery/definitions',
         kind: 'service-definition',
-        summary: 'defining how services are reached',
+        summary: 'writing the service definitions',
         plans: Object.entries(recorded).map(([service, { definition }]) => ({ service, definition })),
       });
     },
-    works: () => routeAgain(operation, zone, services, members.filter(isRouting)),
+    works: () => resumeRouting(operation, zone, services, members.filter(runsRouter)),
   };
 }
 
 type Member = PlanOf<'discovery-member'>;
 
-async function routeAgain(
+async function resumeRouting(
   operation: Operation,
   zone: string,
   services: readonly string[],
   routers: readonly Member[],
 ) {
-  const projected = async (what: string, routed: boolean) => {
+  const waitForServices = async (what: string, routed: boolean) => {
     if (services.length > 0)
       await operation.waitFor('services.projected', { services, routed }, { what, zone });
   };
-  await projected('all that runs to be announced again', false);
-  await letIn(operation, zone, 'routers', routers);
+  await waitForServices('all running instances to register again', false);
+  await grantAccess(operation, zone, 'routers', routers);
   if (routers.length > 0)
-    await operation.waitFor('discovery.loaded', { revision: 0 }, { what: 'routers to answer', zone });
-  await projected('every router to route by what is announced', true);
+    await operation.waitFor('discovery.loaded', { revision: 0 }, { what: 'routers to respond', zone });
+  await waitForServices('every router to load the registered instances', true);
 }
 
-const letIn = (operation: Operation, zone: string, who: string, plans: readonly Member[]) =>
+const grantAccess = (operation: Operation, zone: string, group: string, plans: readonly Member[]) =>
   catchUp(operation, zone, 'add', {
-    step: `discovery/${who}`,
+    step: `discovery/${group}`,
     kind: 'discovery-member',
-    summary: `letting ${who} into the fresh discovery`,
+    summary: `granting ${group} access to the new discovery etcd`,
     plans,
   });
 
-const isRouting = ({ podCidr, router }: Member): boolean => podCidr === undefined || router === true;
+const runsRouter = ({ podCidr, router }: Member): boolean => podCidr === undefined || router === true;
 
-const withheld = (member: Member): Member => (isRouting(member) ? { ...member, withheld: 'router' } : member);
+const withoutRouterAccess = (member: Member): Member =>
+  runsRouter(member) ? { ...member, withheld: 'router' } : member;

@@ -1,3 +1,4 @@
+/** Health checks after an etcd restore, and the reconciliation of the restored cluster's nodes with the manifest. */
 import { patched } from '@temporalio/workflow';
 import { isHost } from '../../domain/hosts.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
@@ -10,13 +11,13 @@ import { catchUp } from '../manifest/catch-up.ts';
 import { partsOfSteps } from '../manifest/resources.ts';
 
 interface Restored {
-  /** Of the fresh director. */
+  /** The new director. */
   readonly instanceId: string;
   readonly mark: string | undefined;
   readonly seed: () => Promise<void>;
 }
 
-/** Real answers, from etcd up to a pod, by the way that everybody takes. */
+/** Checks the zone with real requests, from etcd up to a test pod, over the paths that ordinary clients use. */
 export async function zoneWorks(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
@@ -29,13 +30,13 @@ export async function zoneWorks(
     ...(mark === undefined ? {} : { mark }),
   };
   const found = await operation.waitFor('etcd.restored', restored, {
-    what: 'the restored etcd to hold what it must',
+    what: 'the restored etcd to contain the expected data',
     zone,
   });
   await operation.waitFor(
     'etcd.health',
     { members: 1 },
-    { what: 'the restored etcd to take and give back a value', zone },
+    { what: 'the restored etcd to pass a write and read check', zone },
   );
   await seed();
   await operation.waitFor('apiserver.ready', {}, { what: 'the API server to be ready', zone });
@@ -44,17 +45,12 @@ export async function zoneWorks(
     { instanceId },
     { what: 'controller-manager and scheduler', zone },
   );
-  await workersJoinAgain(operation, { zone, bucket });
+  await reconcileWorkers(operation, { zone, bucket });
   const probe = { name: `restore-${hash.slice(0, 8)}` };
   await operation.waitFor('pod.answers', probe, { what: 'a pod to answer', zone });
-  await operation.act('pod.remove', probe, 'removing the pod that answered', zone);
+  await operation.act('pod.remove', probe, 'deleting the test pod', zone);
   return found;
 }
-
-/*
- * Workers of a zone whose etcd was brought back: it knows those of its own time. Who left since is forgotten, with the
- * pods that nobody else would give up; who joined since registers anew, which kubelets do at boot only.
- */
 
 interface Place {
   readonly zone: string;
@@ -66,38 +62,44 @@ interface Worker {
   readonly instanceId: string;
 }
 
-/** One that is off is not waited for: among hundreds one always is. */
-async function workersJoinAgain(operation: Operation, place: Place): Promise<void> {
+/**
+ * A restored etcd knows the nodes of the time of its backup. Nodes removed since are deleted, which releases their pods.
+ * Workers that joined since are rebooted, because a kubelet registers only at startup. Stopped machines are not waited
+ * for: in a large zone there is nearly always one.
+ */
+async function reconcileWorkers(operation: Operation, place: Place): Promise<void> {
   const { zone } = place;
   const workers = await workersOf(operation, place);
-  const known = await operation.look('nodes.list', {}, 'reading which nodes the restored etcd knows', zone);
+  const known = await operation.look('nodes.list', {}, 'listing the nodes in the restored etcd', zone);
   const own = idsOf(workers);
   const others = known.filter((id) => /^i-[0-9a-f]+$/.test(id) && !own.includes(id));
   const { gone, stopped } = await operation.look(
     'instances.off',
     { instanceIds: [...own, ...others] },
-    'looking which of their machines are off',
+    'checking which instances are stopped or terminated',
   );
   await catchUp(operation, zone, 'forget', {
     step: 'nodes/gone',
     kind: 'node',
-    summary: 'forgetting the nodes that have left since',
-    // One whose machine is still there may be somebody's who has yet to say so.
+    summary: 'deleting the nodes that were removed since the backup',
+    // A node whose instance still exists may belong to a join that is not in the manifest yet.
     plans: others
       .filter((id) => gone.includes(id) || isHost(id))
       .map((instanceId) => ({ node: nodeName({ instanceId, role: 'worker' }), instanceId })),
   });
-  const on = workers.filter(({ instanceId }) => !gone.includes(instanceId) && !stopped.includes(instanceId));
-  const unknown = on.filter(({ instanceId }) => !known.includes(instanceId));
-  await register(operation, zone, on, unknown);
-  await admit(operation, place, patched('restore-admits-all') ? on : unknown);
+  const running = workers.filter(
+    ({ instanceId }) => !gone.includes(instanceId) && !stopped.includes(instanceId),
+  );
+  const unknown = running.filter(({ instanceId }) => !known.includes(instanceId));
+  await register(operation, zone, running, unknown);
+  await admit(operation, place, patched('restore-admits-all') ? running : unknown);
 }
 
 const idsOf = (workers: readonly Worker[]): string[] => workers.map(({ instanceId }) => instanceId);
 
 async function workersOf(operation: Operation, place: Place): Promise<Worker[]> {
   const name = { bucket: place.bucket, key: manifestKey(place.zone) };
-  const found = await operation.look('manifest.workers', name, 'reading its workers');
+  const found = await operation.look('manifest.workers', name, 'listing the worker nodes');
   return Object.entries(found).map(([machine, instanceId]) => ({ machine, instanceId }));
 }
 
@@ -112,7 +114,7 @@ async function register(
     await operation.act(
       'instances.reboot',
       { instanceIds },
-      'rebooting workers that have joined since, so that they register',
+      'rebooting the workers that joined since the backup, so that they register',
     );
   const hosts = unknown.filter(({ instanceId }) => isHost(instanceId)).map(({ machine }) => machine);
   const what = `all nodes to be ready${hosts.length === 0 ? '' : `: restart the kubelet of ${hosts.join(', ')}`}`;
@@ -124,16 +126,16 @@ async function register(
 }
 
 /**
- * As the manifest says; one whose join was stopped before that is not. Also those that etcd knows: one may have registered by
- * itself a moment ago, have been joining when the backup was made, or have been labelled since.
+ * Applies the admission (labels, taint removal) that the manifest records for each worker, if any. This includes nodes
+ * that etcd knows: they may have just registered, been joining during the backup, or been relabelled since.
  */
 async function admit(operation: Operation, place: Place, workers: readonly Worker[]): Promise<void> {
   const steps = workers.map(({ machine }) => admissionStep(machine));
-  const parts = await partsOfSteps(operation, place, steps, 'reading how they were admitted');
+  const parts = await partsOfSteps(operation, place, steps, 'reading the labels of the nodes');
   await catchUp(operation, place.zone, 'add', {
     step: 'nodes/joined',
     kind: 'node-admission',
-    summary: 'letting all nodes take work, with the labels that they have now',
+    summary: 'making all nodes schedulable, with their current labels',
     plans: parts.map(({ plan }) => nodeAdmission.plan.parse(plan)),
   });
 }

@@ -1,3 +1,13 @@
+/**
+ * BakeAmi: builds a machine image from a source image and a recipe. The workflow id derives from that content, and an
+ * image that is already verified is returned at once.
+ *
+ * 1. Create the builder's network and role. Temporary: always deleted at the end.
+ * 2. Launch a builder, and wait until it has installed the recipe and powered off. Temporary.
+ * 3. Create the image. Undo: deregister it.
+ * 4. Boot a test instance from the image, and wait for its result. Temporary.
+ * 5. Tag the image as verified.
+ */
 import { bakeLogKey, bakeResultKey, bootTestResultKey, bakePrefix } from '../../domain/image/archive.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { bakeId, type BakeResult } from '../../domain/image/bake.ts';
@@ -9,14 +19,10 @@ import { planned } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 
-/** A builder that is still at work after this long has hung. */
+/** A builder that is still running after this long is considered hung. */
 const BUILD_GIVE_UP_MS = 240 * MINUTE;
 const BOOT_TEST_GIVE_UP_MS = 60 * MINUTE;
 
-/**
- * Bakes an image: source image + recipe → builder → image → boot test → verified.
- * The same content has the same workflow id, and an image that was verified before is returned at once.
- */
 export const bakeAmi = (raw: unknown): Promise<BakeResult> =>
   runOperation(operations.BakeAmi, raw, async (operation, input) => {
     const id = bakeId(input.content);
@@ -25,13 +31,13 @@ export const bakeAmi = (raw: unknown): Promise<BakeResult> =>
     const plan = await planned(operation, 'BakeAmi', input);
     const surroundings = await applyPlan(operation, plan.surroundings, { temporary: true });
     const built = await build(operation, input, plan, surroundings);
-    const made = await applyPlan(operation, plan.image, { refs: built });
-    await bootTest(operation, input, plan, made);
-    await applyPlan(operation, plan.verification, { refs: made });
-    return { imageId: mustRef(made, IMAGE), bakeId: id, adopted: false };
+    const refsWithImage = await applyPlan(operation, plan.image, { refs: built });
+    await bootTest(operation, input, plan, refsWithImage);
+    await applyPlan(operation, plan.verification, { refs: refsWithImage });
+    return { imageId: mustRef(refsWithImage, IMAGE), bakeId: id, adopted: false };
   });
 
-/** Runs a builder until it has powered itself off and says that it succeeded; a retry takes a new builder. */
+/** Runs a builder until it reports success and powers off. A retry launches a new builder. */
 const build = (operation: Operation, input: InputOf<'BakeAmi'>, plan: BakePlan, refs: Refs): Promise<Refs> =>
   operation.orDecide('bake', async (retries) => {
     const built = await applyPlan(operation, plan.builder, {
@@ -40,7 +46,7 @@ const build = (operation: Operation, input: InputOf<'BakeAmi'>, plan: BakePlan, 
       incarnation: retries + 1,
     });
     const instanceId = mustRef(built, BUILDER);
-    await untilItSays(operation, input, {
+    await waitForResult(operation, input, {
       instanceId,
       what: `builder ${instanceId} to finish and power off`,
       giveUpMs: BUILD_GIVE_UP_MS,
@@ -63,7 +69,7 @@ const bootTest = (
       incarnation: retries + 1,
     });
     const instanceId = mustRef(booted, TESTER);
-    await untilItSays(operation, input, {
+    await waitForResult(operation, input, {
       instanceId,
       what: `boot test on ${instanceId} to finish and power off`,
       giveUpMs: BOOT_TEST_GIVE_UP_MS,
@@ -71,7 +77,7 @@ const bootTest = (
     });
   });
 
-interface Said {
+interface ExpectedResult {
   readonly instanceId: string;
   readonly what: string;
   readonly giveUpMs: number;
@@ -79,13 +85,16 @@ interface Said {
   readonly logKey?: string;
 }
 
-/** A machine says how it went in the zone store and powers off. If it says no, or nothing, its console is kept. */
-async function untilItSays(
+/**
+ * Waits until the instance has written its result to the zone store and powered off. If the result is a failure or is
+ * missing, its console output is saved.
+ */
+async function waitForResult(
   operation: Operation,
   { bucket, content }: InputOf<'BakeAmi'>,
-  said: Said,
+  expected: ExpectedResult,
 ): Promise<void> {
-  const { instanceId, what, giveUpMs, resultKey } = said;
+  const { instanceId, what, giveUpMs, resultKey } = expected;
   const progressMs = giveUpMs / 4;
   await operation.waitFor('instance.state', { instanceId, until: 'stopped' }, { what, giveUpMs, progressMs });
   const consoleKey = `${bakePrefix(bakeId(content))}console/${instanceId}.txt`;

@@ -1,3 +1,4 @@
+/** The lock manager's queue of operations that wait for a zone's lock, and the signals that answer them. */
 import { getExternalWorkflowHandle, log, TemporalFailure } from '@temporalio/workflow';
 import { z } from 'zod';
 import { batchesOf } from '../../domain/batches.ts';
@@ -8,39 +9,39 @@ import type { Answer, InTheWay, Settle, Settled, Standing } from '../../domain/l
 import { conflict } from '../../domain/lock/scope.ts';
 import { answerSignal } from '../runtime/messages.ts';
 
-/** Requests that one look at the zone is about, at most: payloads stay small however long the line is. */
-const MOST = 50;
+/** Limit on the requests passed to one `keeper.settle`, so that payloads stay small however long the queue is. */
+const MAX_REQUESTS = 50;
 
-/** A line as a run of the keeper leaves it to the next: in parts that each are small enough for a payload. */
+/** The queue as passed to the lock manager's next run: in batches that each fit in a payload. */
 export const lineSchema = z.array(z.array(requestSchema));
 
-/** Those who wait for admission, first come, first served. */
+/** Operations waiting for the lock, in order of arrival. */
 export class Line {
   readonly #requests: Map<string, AdmissionRequest>;
-  readonly #informer: Informer;
+  readonly #notifier: Notifier;
   readonly #hasRoom: () => void;
 
   /**
-   * @param requests those that stood in it in the run before, and were told so
-   * @param hasRoom called when somebody has left a line in which not everybody was looked at
+   * @param requests requests inherited from the previous run, whose operations already know that they are queued
+   * @param hasRoom called when a request leaves a queue that is too long to be considered all at once
    */
   constructor(requests: readonly AdmissionRequest[], hasRoom: () => void) {
     this.#requests = new Map(requests.map((request) => [request.operation, request]));
-    this.#informer = new Informer(this.#requests.keys());
+    this.#notifier = new Notifier(this.#requests.keys());
     this.#hasRoom = hasRoom;
   }
 
   get parts(): AdmissionRequest[][] {
-    return batchesOf(this.requests, MOST);
+    return batchesOf(this.requests, MAX_REQUESTS);
   }
 
   get requests(): AdmissionRequest[] {
     return inOrder([...this.#requests.values()]);
   }
 
-  /** True while somebody is being told how it stands. */
+  /** True while an answer signal is being sent. */
   get isTelling(): boolean {
-    return this.#informer.busy;
+    return this.#notifier.busy;
   }
 
   join(request: AdmissionRequest): void {
@@ -52,30 +53,30 @@ export class Line {
   }
 
   standing(operation: string): Standing {
-    return this.#informer.standing(operation, this.#requests.has(operation));
+    return this.#notifier.standing(operation, this.#requests.has(operation));
   }
 
   /**
-   * Whom the next look is about. Who holds the zone waits for its children, whatever stands before them; who adopts it
-   * goes first.
+   * The requests for the next `keeper.settle`. Child operations go first, because the lock holder waits for them, and so
+   * do adoptions.
    */
   front(): AdmissionRequest[] {
     const rank = (request: AdmissionRequest) => (request.under === undefined && !isAdoption(request) ? 1 : 0);
-    return this.requests.toSorted((a, b) => rank(a) - rank(b)).slice(0, MOST);
+    return this.requests.toSorted((a, b) => rank(a) - rank(b)).slice(0, MAX_REQUESTS);
   }
 
-  /** Tells each how its request stands; it stays in the line until its answer has been sent. */
+  /** Answers each request. A request stays in the queue until its final answer has been sent. */
   tell({ requests }: Settle, { fence, heldBy, turns = [], admitted }: Settled): void {
-    const told = (operation: string) => () => {
+    const notified = (operation: string) => () => {
       this.#requests.delete(operation);
-      if (this.#requests.size >= MOST) this.#hasRoom();
+      if (this.#requests.size >= MAX_REQUESTS) this.#hasRoom();
     };
     const waiting: AdmissionRequest[] = [];
     for (const request of this.requests) {
       const { operation, wait } = request;
       const turn = turns.find((one) => one.operation === operation)?.turn;
       if (admitted.includes(operation))
-        this.#informer.grant(request, turn ? { ...fence, turn } : fence, told(operation));
+        this.#notifier.grant(request, turn ? { ...fence, turn } : fence, notified(operation));
       else if (heldBy !== undefined) {
         const {
           workflowId,
@@ -85,73 +86,73 @@ export class Line {
         const ahead = waiting.filter((one) => conflict(one, request)).length;
         const by = { workflowId, type, since, ahead };
         waiting.push(request);
-        if (wait) this.#informer.inLine(request, by);
-        else if (requests.includes(request)) this.#informer.refuse(request, by, told(operation));
+        if (wait) this.#notifier.inLine(request, by);
+        else if (requests.includes(request)) this.#notifier.refuse(request, by, notified(operation));
       }
     }
   }
 }
 
-type Told = () => void;
+type OnSent = () => void;
 
-/** Tells operations how their requests stand. */
-class Informer {
-  /** Who stands in the way of each that is in line. */
-  readonly #by = new Map<string, InTheWay>();
-  readonly #telling = new Set<string>();
-  /** Who knows already that it stands in line. */
-  readonly #told: Set<string>;
+/** Signals to operations whether their requests are granted, refused or queued. */
+class Notifier {
+  /** The lock holder that blocks each queued operation. */
+  readonly #blockedBy = new Map<string, InTheWay>();
+  readonly #sending = new Set<string>();
+  /** Operations that already know that they are queued. */
+  readonly #notified: Set<string>;
 
-  constructor(told: Iterable<string>) {
-    this.#told = new Set(told);
+  constructor(notified: Iterable<string>) {
+    this.#notified = new Set(notified);
   }
 
-  /** True while somebody is being told; what is under way then must not be cut off. */
+  /** True while a signal is being sent. Continuing as new at that moment would lose it. */
   get busy(): boolean {
-    return this.#telling.size > 0;
+    return this.#sending.size > 0;
   }
 
   standing(operation: string, inLine: boolean): Standing {
-    const by = this.#by.get(operation);
+    const by = this.#blockedBy.get(operation);
     return { inLine, ...(inLine && by ? { by } : {}) };
   }
 
-  grant(request: AdmissionRequest, fence: Fence, told: Told): void {
-    this.#tell(request, { operation: request.operation, kind: 'granted', fence }, told);
+  grant(request: AdmissionRequest, fence: Fence, notified: OnSent): void {
+    this.#send(request, { operation: request.operation, kind: 'granted', fence }, notified);
   }
 
-  refuse(request: AdmissionRequest, by: InTheWay, told: Told): void {
-    this.#tell(request, { operation: request.operation, kind: 'refused', by }, told);
+  refuse(request: AdmissionRequest, by: InTheWay, notified: OnSent): void {
+    this.#send(request, { operation: request.operation, kind: 'refused', by }, notified);
   }
 
-  /** Those at the front hear of each new holder, the others look for themselves: a long line costs no more. */
+  /** Only the front of the queue is signalled about each new holder. The others poll, so a long queue costs no more. */
   inLine(request: AdmissionRequest, by: InTheWay): void {
     const { operation } = request;
-    const before = this.#by.get(operation);
-    this.#by.set(operation, by);
-    const isFirst = !this.#told.has(operation);
-    this.#told.add(operation);
-    const isNews = isFirst || (by.ahead === 0 && JSON.stringify(before) !== JSON.stringify(by));
-    if (isNews) this.#tell(request, { operation, kind: 'in line', by });
+    const before = this.#blockedBy.get(operation);
+    this.#blockedBy.set(operation, by);
+    const isFirst = !this.#notified.has(operation);
+    this.#notified.add(operation);
+    const hasChanged = isFirst || (by.ahead === 0 && JSON.stringify(before) !== JSON.stringify(by));
+    if (hasChanged) this.#send(request, { operation, kind: 'in line', by });
   }
 
-  #tell({ operation, workflowId }: AdmissionRequest, answer: Answer, told?: Told): void {
+  #send({ operation, workflowId }: AdmissionRequest, answer: Answer, notified?: OnSent): void {
     const key = `${answer.kind} ${operation}`;
-    if (this.#telling.has(key)) return;
-    this.#telling.add(key);
+    if (this.#sending.has(key)) return;
+    this.#sending.add(key);
     getExternalWorkflowHandle(workflowId)
       .signal(answerSignal, answer)
-      // It has closed in the meantime; the next look at the book finds that out.
+      // The operation has closed in the meantime. The next `keeper.settle` notices that.
       .catch((error: unknown) => {
         if (!(error instanceof TemporalFailure)) throw error;
-        log.warn('Cannot tell', { operation, answer: answer.kind, error });
+        log.warn('Cannot signal the answer to a lock request', { operation, answer: answer.kind, error });
       })
       .finally(() => {
-        this.#telling.delete(key);
-        if (told === undefined) return;
-        this.#by.delete(operation);
-        this.#told.delete(operation);
-        told();
+        this.#sending.delete(key);
+        if (notified === undefined) return;
+        this.#blockedBy.delete(operation);
+        this.#notified.delete(operation);
+        notified();
       });
   }
 }

@@ -1,3 +1,13 @@
+/**
+ * ZoneKeeper: the lock manager of one zone. It admits one operation at a time, or several that change different services.
+ *
+ * 1. Wait for a lock request, a release, or the end of a lock holder.
+ * 2. Decide who holds the lock, with one conditional write to the zone store (`keeper.settle`).
+ * 3. Signal each requester that it is granted, refused or queued, and start over.
+ *
+ * The lock lives in the zone store, so no decision depends on this workflow's state. The workflow holds only the queue,
+ * and queued operations check periodically that they are still in it. There is nothing to undo.
+ */
 import {
   condition,
   continueAsNew,
@@ -24,92 +34,90 @@ import { Line, lineSchema } from './queue.ts';
 
 const keeperInput = z.object({
   zone: z.string().min(1),
-  /** Goes on as a new run when its history has grown to this many events. */
+  /** Continue as new when the history has this many events. */
   maxEvents: z.number().int().min(20).default(400),
-  /** What the run before leaves to this one; who stands in the line comes beside it. */
+  /** State carried over from the previous run. The queue is passed in further arguments. */
   ending: z.array(z.string()).default([]),
   last: z.boolean().default(false),
 });
 type KeeperInput = z.output<typeof keeperInput>;
 
-/** As long as the store cannot be read or written nobody comes in; tried again after this. */
-const TROUBLE_MS = 15_000;
+/** Retry delay when the zone store cannot be read or written. No operation is admitted meanwhile. */
+const RETRY_MS = 15_000;
 const MONTH_MS = 30 * 24 * 3_600_000;
 
-/**
- * Admits operations to a zone, one at a time, or several that work on different services. It decides nothing by what it remembers: who holds the zone lies in the
- * zone store, and each decision is one conditional write there. What it remembers is the line, and those who stand in
- * it look every so often whether it still does.
- */
-export const zoneKeeper = async (raw: unknown, ...line: unknown[]): Promise<void> =>
-  new Keeper(keeperInput.parse(raw), lineSchema.parse(line).flat()).run();
+export const zoneKeeper = async (raw: unknown, ...queue: unknown[]): Promise<void> =>
+  new LockManager(keeperInput.parse(raw), lineSchema.parse(queue).flat()).run();
 
-/** It goes on for ever, so with each release: what changes in it is behind `patched()`. */
+/** The workflow never ends, so it moves to each new release. Every change to its commands needs `patched()`. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneKeeper);
 
-class Keeper {
+class LockManager {
   readonly #input: KeeperInput;
-  readonly #line: Line;
-  /** Those who said that they are about to end. */
+  readonly #queue: Line;
+  /** Operations that have released the lock and are about to close. */
   readonly #ending: Set<string>;
   #last: boolean;
   #settled: Settled | undefined;
-  #trouble = '';
-  /** True when something has happened since the zone was looked at; a new run has looked at nothing yet. */
+  #error = '';
+  /** True if something has happened since the last `keeper.settle`, and at the start of a run. */
   #due = true;
   #watching = false;
-  /** Since when the zone is let go, or a turn is over, and until when requests from before are given their time. */
-  #letGo: { readonly since: string; readonly untilMs: number } | undefined;
+  /** Set while a former holder's in-flight requests may still arrive: when it lost the lock, and until when to wait. */
+  #quietPeriod: { readonly since: string; readonly untilMs: number } | undefined;
 
-  constructor(input: KeeperInput, line: readonly AdmissionRequest[]) {
+  constructor(input: KeeperInput, queue: readonly AdmissionRequest[]) {
     this.#input = input;
-    this.#line = new Line(line, () => (this.#due = true));
+    this.#queue = new Line(queue, () => (this.#due = true));
     this.#ending = new Set(input.ending);
     this.#last = input.last;
     setHandler(askSignal, (request) => this.#ask(request));
     setHandler(releaseSignal, (release) => this.#release(release));
-    setHandler(standingQuery, (operation) => this.#line.standing(operation));
+    setHandler(standingQuery, (operation) => this.#queue.standing(operation));
   }
 
   async run(): Promise<void> {
     upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [this.#input.zone] });
     for (;;) {
       await this.#wake();
-      if (this.#canRest && isLong(this.#input.maxEvents))
-        await continueAsNew<typeof zoneKeeper>(this.#rest(), ...this.#line.parts);
+      if (this.#canContinueAsNew && isLong(this.#input.maxEvents))
+        await continueAsNew<typeof zoneKeeper>(this.#nextInput(), ...this.#queue.parts);
       if (!this.#due) return;
       await this.#settle();
-      setCurrentDetails(detailsOf(this.#settled, this.#line.requests, this.#trouble));
+      setCurrentDetails(detailsOf(this.#settled, this.#queue.requests, this.#error));
     }
   }
 
   /** Returns when there is something to do. */
   async #wake(): Promise<void> {
-    const isReady = () => this.#due || (this.#canRest && (isLong(this.#input.maxEvents) || this.#isOver));
-    if (this.#letGo === undefined) return condition(isReady);
-    const hasCome = await condition(isReady, Math.max(1, this.#letGo.untilMs - Date.now()));
-    if (!hasCome) this.#due = true;
+    const isReady = () =>
+      this.#due || (this.#canContinueAsNew && (isLong(this.#input.maxEvents) || this.#isOver));
+    if (this.#quietPeriod === undefined) return condition(isReady);
+    const isWoken = await condition(isReady, Math.max(1, this.#quietPeriod.untilMs - Date.now()));
+    if (!isWoken) this.#due = true;
   }
 
-  /** False while somebody is being told how it stands, or is given its time: a new run would begin with that anew. */
-  get #canRest(): boolean {
-    return !this.#line.isTelling && this.#letGo === undefined;
+  /** False while a signal is being sent or in-flight requests are waited for: a new run would start those over. */
+  get #canContinueAsNew(): boolean {
+    return !this.#queue.isTelling && this.#quietPeriod === undefined;
   }
 
-  /** True when the zone is no more, and nobody wants anything of it. */
+  /** True once the zone is destroyed and no operation holds or wants its lock. */
   get #isOver(): boolean {
-    return this.#last && this.#settled?.heldBy === undefined && this.#line.requests.length === 0;
+    return this.#last && this.#settled?.heldBy === undefined && this.#queue.requests.length === 0;
   }
 
   #ask(request: AdmissionRequest): void {
-    if (!requestSchema.safeParse(request).success) return log.warn('Ignored what is no request', { request });
-    this.#line.join(request);
+    if (!requestSchema.safeParse(request).success)
+      return log.warn('Ignored an invalid lock request', { request });
+    this.#queue.join(request);
     this.#last = false;
     this.#due = true;
   }
 
   #release(release: Release): void {
-    if (!releaseSchema.safeParse(release).success) return log.warn('Ignored what is no release', { release });
+    if (!releaseSchema.safeParse(release).success)
+      return log.warn('Ignored an invalid lock release', { release });
     this.#ending.add(release.operation);
     this.#last = release.last;
     this.#due = true;
@@ -117,87 +125,87 @@ class Keeper {
 
   async #settle(): Promise<void> {
     this.#due = false;
-    const settle = this.#question();
+    const settle = this.#settleInput();
     try {
       const settled = await scheduleActivity<Settled>('keeper.settle', [settle], {
         ...LOOK,
         taskQueue: QUEUES.keeper,
-        summary: `looking who may work (${settle.requests.length} in line, ${settle.ending.length} about to end)`,
+        summary: `assigning the lock (${settle.requests.length} queued, ${settle.ending.length} releasing)`,
       });
-      this.#trouble = '';
-      this.#take(settle, settled);
+      this.#error = '';
+      this.#applySettled(settle, settled);
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
-      this.#trouble = reasonOf(error);
-      setCurrentDetails(detailsOf(this.#settled, this.#line.requests, this.#trouble));
-      await sleep(TROUBLE_MS, { summary: 'who holds the zone cannot be settled' });
+      this.#error = reasonOf(error);
+      setCurrentDetails(detailsOf(this.#settled, this.#queue.requests, this.#error));
+      await sleep(RETRY_MS, { summary: 'retry delay: cannot assign the lock' });
       this.#due = true;
     }
   }
 
-  #question(): Settle {
-    const isQuiet = this.#letGo !== undefined && Date.now() >= this.#letGo.untilMs;
+  #settleInput(): Settle {
+    const isQuiet = this.#quietPeriod !== undefined && Date.now() >= this.#quietPeriod.untilMs;
     return {
       zone: this.#input.zone,
-      requests: this.#line.front(),
+      requests: this.#queue.front(),
       ending: [...this.#ending],
-      ...(isQuiet ? { quiet: this.#letGo?.since } : {}),
+      ...(isQuiet ? { quiet: this.#quietPeriod?.since } : {}),
       ...(this.#last ? { last: true } : {}),
     };
   }
 
-  #take(settle: Settle, settled: Settled): void {
+  #applySettled(settle: Settle, settled: Settled): void {
     const { heldBy, gone, quietMs } = settled;
     const over = quietMs === undefined ? settled.over : heldBy && { since: heldBy.since, quietMs };
     this.#settled = settled;
     for (const operation of settle.ending) this.#ending.delete(operation);
-    this.#line.leave(gone);
-    if (over === undefined) this.#letGo = undefined;
-    else if (this.#letGo?.since !== over.since)
-      this.#letGo = { since: over.since, untilMs: Date.now() + over.quietMs };
-    this.#line.tell(settle, settled);
+    this.#queue.leave(gone);
+    if (over === undefined) this.#quietPeriod = undefined;
+    else if (this.#quietPeriod?.since !== over.since)
+      this.#quietPeriod = { since: over.since, untilMs: Date.now() + over.quietMs };
+    this.#queue.tell(settle, settled);
     void this.#watch();
   }
 
-  /** Looks at holders, in one activity that adds nothing to the history while nothing changes. */
+  /** Monitors the lock holders in one long activity, which adds no history events while nothing changes. */
   async #watch(): Promise<void> {
     if (this.#watching || this.#settled?.fence.operation === '') return;
     this.#watching = true;
-    const what = { taskQueue: QUEUES.keeper, summary: 'looking whether holders are at work' };
+    const what = { taskQueue: QUEUES.keeper, summary: 'checking that the lock holders are still running' };
     try {
       await scheduleActivity('keeper.watch', [{ zone: this.#input.zone }], { ...wait(MONTH_MS), ...what });
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
-      await sleep(TROUBLE_MS, { summary: 'holders cannot be looked at' });
+      await sleep(RETRY_MS, { summary: 'retry delay: cannot check the lock holders' });
     } finally {
       this.#watching = false;
       this.#due = true;
     }
   }
 
-  #rest(): KeeperInput {
+  #nextInput(): KeeperInput {
     return { ...this.#input, ending: [...this.#ending], last: this.#last };
   }
 }
 
-/** What the Temporal UI shows of a zone's keeper. */
-function detailsOf(settled: Settled | undefined, line: readonly AdmissionRequest[], trouble: string): string {
-  const inLine = line.map(
-    ({ workflowId, askedAt }) => `- in line: ${escapeMarkdown(workflowId)} since ${askedAt}`,
+/** The lock manager's Current Details in the Temporal UI. */
+function detailsOf(settled: Settled | undefined, queue: readonly AdmissionRequest[], error: string): string {
+  const queued = queue.map(
+    ({ workflowId, askedAt }) => `- queued: ${escapeMarkdown(workflowId)} since ${askedAt}`,
   );
   return [
-    ...(trouble === '' ? [] : [`**admits nobody**: ${escapeMarkdown(trouble)}`]),
-    holderIn(settled),
-    ...inLine,
+    ...(error === '' ? [] : [`**cannot grant the lock**: ${escapeMarkdown(error)}`]),
+    holderText(settled),
+    ...queued,
   ].join('\n\n');
 }
 
-function holderIn(settled: Settled | undefined): string {
+function holderText(settled: Settled | undefined): string {
   if (settled?.heldBy === undefined) return '- free';
   const { heldBy, holders, fence, turns = [] } = settled;
-  const children = holders > 1 ? ` and ${holders - 1} under it` : '';
+  const children = holders > 1 ? ` and ${holders - 1} of its child operations` : '';
   if (fence.operation === '')
-    return `- let go by ${escapeMarkdown(heldBy.workflowId)}; what it asked for is given its time`;
+    return `- released by ${escapeMarkdown(heldBy.workflowId)}; waiting for its in-flight requests`;
   if (turns.length > 0)
     return turns
       .map(

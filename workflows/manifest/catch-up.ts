@@ -2,8 +2,8 @@ import type { InEtcd, Some } from '../../activities/zone/catch-up-mutations.ts';
 import { batchesOf } from '../../domain/batches.ts';
 import type { Operation } from '../runtime/operation.ts';
 
-/** In one activity, so that it stays brief and small. */
-const AT_ONCE: Readonly<Record<InEtcd, number>> = {
+/** Resources per activity, to keep each activity short and its payload small. */
+const BATCH_SIZES: Readonly<Record<InEtcd, number>> = {
   'discovery-member': 25,
   'node-admission': 25,
   'service-definition': 10,
@@ -15,7 +15,7 @@ interface Step<K extends InEtcd> extends Omit<Some<K>, 'owner'> {
   readonly summary: string;
 }
 
-/** One step, whatever the size of the zone, by which a restored etcd learns what has come since its time, or gone. */
+/** Adds resources to, or removes them from, an etcd that has missed changes. It is one step however many there are. */
 export async function catchUp<K extends InEtcd>(
   operation: Operation,
   zone: string,
@@ -26,8 +26,8 @@ export async function catchUp<K extends InEtcd>(
   const { environment } = operation.input;
   const owner = { environment, zone, operation: operation.id, step, incarnation: 1, name: zone };
   const all = async () => {
-    for (const some of batchesOf(plans, AT_ONCE[kind]))
-      await operation.act(`restored.${verb}`, { kind, owner, plans: some }, summary, zone);
+    for (const batch of batchesOf(plans, BATCH_SIZES[kind]))
+      await operation.act(`restored.${verb}`, { kind, owner, plans: batch }, summary, zone);
   };
   await operation.asStep(step, all, summary);
 }

@@ -1,4 +1,4 @@
-/** Machines that are added to an active zone, by whichever operation. */
+/** Adds machines to an active zone. Shared by all operations that do so. */
 import { MINUTE } from '../../domain/durations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { mustRef, type Refs } from '../../domain/plan.ts';
@@ -9,14 +9,14 @@ import type { Operation } from '../runtime/operation.ts';
 import { applyPlan, type Ledger } from '../runtime/steps.ts';
 import { zoneParts } from './manifest.ts';
 
-/** Events that a run may have before it begins a wave. */
+/** Continue as new before a wave of joins if the history has this many events. */
 export const BEFORE_WAVE = 300;
 
 /**
- * Joins workers at the same time. None takes work before a pod has answered on each.
+ * Joins several workers concurrently. None becomes schedulable until a test pod has answered on all of them.
  *
- * @param hash of the plan that they are part of
- * @param refs parts of the zone that their steps use
+ * @param hash hash of the plan that contains the wave
+ * @param refs existing resources of the zone that the steps refer to
  */
 export async function joinWave(
   operation: Operation,
@@ -25,31 +25,31 @@ export async function joinWave(
   refs: Refs,
 ): Promise<void> {
   await zoneAnswers(operation, place.zone);
-  await joinBy(operation, place, { steps, refs }, (made) =>
-    operation.together(...machines.map((machine) => () => podAnswers(operation, { machine, hash }, made))),
+  await joinBy(operation, place, { steps, refs }, (created) =>
+    operation.together(...machines.map((machine) => () => podAnswers(operation, { machine, hash }, created))),
   );
   operation.keep(`${machines.map(({ name }) => name).join(', ')} have joined`);
 }
 
-/** The course of every join: all steps but admissions, then the gate, and only then do nodes take work. */
+/** The order of every join: run all steps except admissions, run the health check, then make the nodes schedulable. */
 export async function joinBy<T>(
   operation: Operation,
   place: { readonly zone: string; readonly bucket: string },
   { steps, refs }: Pick<Wave, 'steps'> & { readonly refs: Refs },
-  gate: (made: Refs, ledger: Ledger) => Promise<T>,
+  healthCheck: (created: Refs, ledger: Ledger) => Promise<T>,
 ): Promise<T> {
   const ledger = zoneParts(operation, place, steps);
   await ledger.hold();
   const { last = [], first = [] } = Object.groupBy(steps, ({ kind }) =>
     kind === 'node-admission' ? 'last' : 'first',
   );
-  const made = await applyPlan(operation, first, { ledger, refs });
-  const passed = await gate(made, ledger);
-  await applyPlan(operation, last, { ledger, refs: made });
+  const created = await applyPlan(operation, first, { ledger, refs });
+  const passed = await healthCheck(created, ledger);
+  await applyPlan(operation, last, { ledger, refs: created });
   return passed;
 }
 
-/** Before a machine is paid for: somebody must be there who can say that it has joined. */
+/** Checked before launching a machine, because its join could not be confirmed without the API server. */
 export const zoneAnswers = (operation: Operation, zone: string) =>
   operation.waitFor(
     'apiserver.ready',
@@ -62,7 +62,7 @@ export const zoneAnswers = (operation: Operation, zone: string) =>
     },
   );
 
-/** The gate of a worker: its node is ready, and a pod on this very node answers the border by the new routes. */
+/** Health check of a worker: the node is ready, and the border reaches a test pod on it over the new routes. */
 export async function podAnswers(
   operation: Operation,
   { machine, hash }: Pick<JoinPlan, 'machine' | 'hash'>,
@@ -75,13 +75,14 @@ export async function podAnswers(
   await operation.waitFor('node.ready', { node, instanceId }, { what: `node ${node} to be ready`, zone });
   const probe = { name: `join-${machine.name}-${hash.slice(0, 8)}` };
   operation.afterFailure(async ({ kept }) => {
-    if (!kept) await operation.mustAct('pod.remove', probe, 'removing the pod that was to answer', { zone });
+    if (!kept)
+      await operation.mustAct('pod.remove', probe, 'deleting the test pod after a failure', { zone });
   });
   const answered = await operation.waitFor(
     'pod.answers',
     { ...probe, node },
     { what: `a pod on ${machine.name} to answer`, zone },
   );
-  await operation.act('pod.remove', probe, 'removing the pod that answered', zone);
+  await operation.act('pod.remove', probe, 'deleting the test pod', zone);
   return answered;
 }

@@ -1,3 +1,4 @@
+/** Keeps the zone manifest up to date while an operation creates, changes or deletes resources. */
 import { patched } from '@temporalio/workflow';
 import type { InputOf } from '../../domain/operations.ts';
 import { dependenciesOf, type PlannedStep } from '../../domain/plan.ts';
@@ -14,29 +15,28 @@ import { untilReady } from '../runtime/readiness.ts';
 import { madeBefore, type Begun, type Ledger, type Made } from '../runtime/steps.ts';
 
 export interface ManifestWriter extends Ledger {
-  /** Writes the manifest before anything is made. */
+  /** Creates the manifest, before any resource. */
   open(): Promise<void>;
-  /** Writes the last state. */
+  /** Writes the zone's final state. */
   close(state: ZoneState): Promise<void>;
 }
 
-/** Keeps the manifest of a zone that is there already. */
+/** Updates the manifest of an existing zone. */
 export interface ZoneParts extends Ledger {
-  /** Takes the manifest over; refused unless the zone is active. */
+  /** Makes this operation the manifest's writer. Fails unless the zone is active. */
   hold(): Promise<void>;
-  /** Says what the zone is to be from now on. */
+  /** Records the zone's new spec and image. */
   specify(spec: ZoneSpec, imageId: string): Promise<void>;
-  /** Records the image of later machines, and how later borders reach Temporal. */
+  /** Records the image for future machines, and how future borders reach Temporal. */
   migrate(migrated: Migrated): Promise<void>;
-  /** Forgets parts that are gone. */
+  /** Removes deleted resources from the manifest. */
   forget(steps: readonly string[]): Promise<void>;
 }
 
 /**
- * Keeps `zones/<zone>/manifest.json` as the work goes: that a step is begun is written before anything is asked for, what
- * it made with the next write. So whatever ends the operation, the manifest names all that there may be. It follows to
- * the end: a creation that was undone leaves a destroyed zone, one that was kept or could not be undone leaves what
- * `zone destroy` needs.
+ * Writes `zones/<zone>/manifest.json` for a new zone. Each step is recorded before its first request, and its result with
+ * the next write, so the manifest lists every resource that may exist however the operation ends. After a full rollback
+ * the zone is marked destroyed. If resources were kept or could not be undone, they stay listed for `zone destroy`.
  */
 export function manifestWriter(
   operation: Operation,
@@ -45,9 +45,9 @@ export function manifestWriter(
   const name = { bucket: facts.bucket, key: manifestKey(zone) };
   const { change, forget, flush, noted, ...ledger } = openLedger(operation, name);
   let isActive = false;
-  const followFailure = async ({ kept, undone, stuck }: FailedEnd) => {
+  const recordFailure = async ({ kept, undone, stuck }: FailedEnd) => {
     await flush();
-    // A zone that has become active is no longer this creation's to give up.
+    // Once the zone is active, a later failure of this operation must not mark it destroyed.
     if (kept || (isActive && (undone.length === 0 || operation.hasKept))) return;
     if (stuck.length === 0) operation.zoneEnds();
     await forget(noted(stuck), stuck.length === 0 ? 'destroyed' : 'destroying');
@@ -56,8 +56,8 @@ export function manifestWriter(
     ...ledger,
     open: async () => {
       if (madeBefore(operation).size === 0)
-        await operation.act('manifest.open', { ...change(), spec, facts }, 'beginning the manifest');
-      operation.afterFailure(followFailure);
+        await operation.act('manifest.open', { ...change(), spec, facts }, 'creating the manifest');
+      operation.afterFailure(recordFailure);
     },
     close: async (state) => {
       await flush(state);
@@ -67,11 +67,11 @@ export function manifestWriter(
 }
 
 /**
- * Keeps the manifest of an active zone while an operation adds parts to it or takes some away. When the operation
- * failed, the manifest says again what is there: what was undone is forgotten, what could not be undone stays in it.
- * An operation that was terminated leaves what `zone destroy` and `node remove` need.
+ * Updates the manifest of an active zone while an operation adds or removes resources. After a failure, resources that
+ * were undone are removed from it and the others stay. If the operation is terminated, the manifest still has what
+ * `zone destroy` and `node remove` need.
  *
- * @param steps what the operation will make: each is written with the steps that it needs
+ * @param steps the steps that the operation will run; each is recorded with its dependencies
  */
 export function zoneParts(
   operation: Operation,
@@ -83,9 +83,9 @@ export function zoneParts(
     { bucket, key: manifestKey(zone) },
     steps,
   );
-  const followFailure = async ({ kept, undone, stuck }: FailedEnd) => {
+  const recordFailure = async ({ kept, undone, stuck }: FailedEnd) => {
     await flush();
-    // What has no undo any more is there to stay.
+    // Committed steps have no undo any more, and stay in the manifest.
     const gone = noted(stuck).filter((step) => undone.includes(step));
     if (!kept && gone.length > 0) await forget(gone);
   };
@@ -93,11 +93,11 @@ export function zoneParts(
     ...ledger,
     hold: async () => {
       const held = { ...change(), state: 'active' } as const;
-      await operation.act('manifest.hold', held, 'taking the manifest over');
-      operation.afterFailure(followFailure);
+      await operation.act('manifest.hold', held, 'claiming the manifest');
+      operation.afterFailure(recordFailure);
     },
     specify: (spec, imageId) =>
-      operation.act('manifest.specify', { ...change(), spec, imageId }, 'writing what the zone is to be'),
+      operation.act('manifest.specify', { ...change(), spec, imageId }, 'recording the new zone spec'),
     migrate: (migrated) =>
       operation.act('manifest.migrate', { ...change(), ...migrated }, 'recording the migration'),
     forget: async (gone) => {
@@ -107,12 +107,13 @@ export function zoneParts(
   };
 }
 
-/** Parts in one write, at most; each takes about a kilobyte. */
-const MOST = 20;
+/** Limit on the entries in one write. Each takes about a kilobyte. */
+const MAX_ENTRIES = 20;
 
+/** Patch id. In older runs each step starts a manifest write of its own. */
 const SHARES_WRITES = 'steps-share-a-write';
 
-/** Writes of one operation to one manifest, one after the other. */
+/** Serializes and batches one operation's writes to one manifest. */
 function openLedger(
   operation: Operation,
   object: { readonly bucket: string; readonly key: string },
@@ -124,11 +125,11 @@ function openLedger(
   const noted = new Set(madeBefore(operation).keys());
   let pending: ManifestEntry[] = [];
   let writing: Promise<void> = Promise.resolve();
-  /** The write that steps wait for which begin now. With one of its own each would wait for those that begin later, too. */
+  /** The write shared by all steps that start now. With a write each, they would also wait for steps that start later. */
   let next: Promise<void> | undefined;
   const write = async (state?: ZoneState) => {
-    // However many steps begin at the same time, no payload grows with the zone.
-    while (pending.length > MOST) await writeOnce(pending.splice(0, MOST));
+    // Batched, so that no payload grows with the number of concurrent steps.
+    while (pending.length > MAX_ENTRIES) await writeOnce(pending.splice(0, MAX_ENTRIES));
     if (pending.length > 0 || state !== undefined) await writeOnce(pending.splice(0), state);
   };
   const writeOnce = async (made: ManifestEntry[], state?: ZoneState) => {
@@ -143,7 +144,7 @@ function openLedger(
     };
     const summary = `writing the manifest (${state ?? `${made.length} more`})`;
     try {
-      // Neither paused nor aborted: what was made must be written down.
+      // Created resources must be recorded even if the operation is paused or aborted.
       await operation.mustAct('manifest.note', note, summary);
     } catch (error) {
       pending = [...made, ...pending];
@@ -151,7 +152,7 @@ function openLedger(
     }
   };
   const flush = (state?: ZoneState): Promise<void> => {
-    // Each write waits for the one before, whatever became of that; what is noted meanwhile is in the next.
+    // Each write waits for the previous one, even if that failed. Entries added meanwhile go into the next write.
     const written = writing.then(() => {
       next = undefined;
       return write(state);
@@ -162,7 +163,7 @@ function openLedger(
   return {
     change,
     flush,
-    /** Steps that were noted, but for those that could not be undone. */
+    /** The recorded steps, except those that could not be undone. */
     noted: (stuck: readonly string[]) => [...noted].filter((step) => !stuck.includes(step)),
     begin: (begun: Begun): Promise<void> => {
       noted.add(begun.step);
@@ -176,7 +177,7 @@ function openLedger(
     forget: async (gone: readonly string[], state?: ZoneState) => {
       const summary =
         state === undefined
-          ? `writing the manifest (${gone.length} less)`
+          ? `writing the manifest (${gone.length} removed)`
           : `closing the manifest (${state})`;
       const input = { ...change(), steps: gone, ...(state ? { state } : {}) };
       await operation.mustAct('manifest.forget', input, summary);
@@ -186,8 +187,8 @@ function openLedger(
 }
 
 /**
- * Changes a part where it stands. It has no undo: until it is done the manifest says both what the part was and what it is to
- * be, so that the next operation can take it either way.
+ * Updates a resource in place. There is no undo: until the update finishes, the manifest holds both the old and the new
+ * plan, so that the next operation can move the resource to either.
  */
 export async function amendPart(
   operation: Operation,

@@ -1,10 +1,10 @@
-/** Parts of a zone, as its manifest lists them, on their way out. */
+/** Helpers for reading and deleting the resources that a zone manifest lists. */
 import { batchesOf } from '../../domain/batches.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { UndoEntry } from '../runtime/undo.ts';
 
-/** How to unmake a part. Of one that was only begun, what was asked for may still appear. */
+/** The undo entry that deletes a resource. If its creation never returned, the resource may still appear later. */
 export function undoOfPart(
   { kind, owner, plan, ref }: ManifestEntry,
   layer: number,
@@ -14,10 +14,10 @@ export function undoOfPart(
   return { kind, input, layer, temporary: false, zone, unanswered: ref === undefined };
 }
 
-/** Parts that one answer holds: each takes about a kilobyte. */
+/** Manifest entries per activity result. Each takes about a kilobyte. */
 const BATCH = 20;
 
-/** Those of these steps, of which there may be as many as a zone has machines. */
+/** Reads the manifest entries of these steps in batches, since there may be one for every machine. */
 export async function partsOfSteps(
   operation: Operation,
   { bucket, zone }: { readonly bucket: string; readonly zone: string },
@@ -26,13 +26,13 @@ export async function partsOfSteps(
 ): Promise<readonly ManifestEntry[]> {
   const name = { bucket, key: manifestKey(zone) };
   const parts: ManifestEntry[] = [];
-  // One after the other: each reads all of a manifest that may have megabytes.
-  for (const some of batchesOf(steps, BATCH))
-    parts.push(...(await operation.look('manifest.parts', { ...name, steps: some }, summary)));
+  // Sequential, because each activity loads the whole manifest, which can be megabytes.
+  for (const batch of batchesOf(steps, BATCH))
+    parts.push(...(await operation.look('manifest.parts', { ...name, steps: batch }, summary)));
   return parts;
 }
 
-/** Deletes the requests and reports that a machine wrote: they lie beside its certificates. */
+/** Deletes the signing requests and reports that a machine uploaded. They are in the folder of its certificates. */
 export async function purgeEvidence(
   operation: Operation,
   zone: string,
@@ -41,5 +41,5 @@ export async function purgeEvidence(
   const certificates = parts.find(({ kind }) => kind === 'machine-certificates')?.ref?.id;
   if (certificates === undefined) return;
   const prefixes = [certificates.slice(0, certificates.lastIndexOf('/') + 1)];
-  await operation.act('store.purge', { zone, prefixes }, 'deleting what it wrote');
+  await operation.act('store.purge', { zone, prefixes }, "deleting the machine's files from the zone store");
 }

@@ -7,25 +7,25 @@ interface Place {
   readonly zone: string;
 }
 
-/** Services that one activity is about: what is known of one may take two kilobytes. */
+/** Services per activity. The result for one service can take two kilobytes. */
 const BATCH = 10;
 
-/** Calls `read` with so many names that no answer grows with the zone, and puts the answers together. */
+/** Calls `read` on batches of names, so that no payload grows with the zone, and merges the results. */
 export async function inBatches<T>(
   names: readonly string[],
   read: (services: readonly string[]) => Promise<Readonly<Record<string, T>>>,
 ): Promise<Readonly<Record<string, T>>> {
-  const answers = await Promise.all(batchesOf(names, BATCH).map(read));
-  return Object.assign({}, ...answers) as Readonly<Record<string, T>>;
+  const results = await Promise.all(batchesOf(names, BATCH).map(read));
+  return Object.assign({}, ...results) as Readonly<Record<string, T>>;
 }
 
-/** What is recorded of services. */
+/** Reads these services from the zone's services record. */
 export const recordedOf = (
   operation: Operation,
   { bucket, zone }: Place,
   names: readonly string[],
 ): Promise<Readonly<Record<string, RecordedService>>> =>
   inBatches(names, async (services) => {
-    const summary = `reading what ${zone} has of ${services.join(', ')}`.slice(0, 200);
+    const summary = `reading the record of ${services.join(', ')} in ${zone}`.slice(0, 200);
     return (await operation.look('services.ground', { bucket, zone, services }, summary)).recorded;
   });

@@ -1,4 +1,7 @@
-/** A border gets requests only while its router answers: the zone's public names follow, and its load balancer. */
+/**
+ * Moves traffic to and from a border through the zone's public DNS records and load balancer, and registers borders in
+ * service discovery. A border receives traffic only while its router responds.
+ */
 import { ApplicationFailure, sleep } from '@temporalio/workflow';
 import { borderKey } from '../../domain/discovery/keys.ts';
 import type { FailureType } from '../../domain/errors.ts';
@@ -26,7 +29,7 @@ export interface Border {
   readonly machine: string;
 }
 
-/** The gate of a border: its own router has loaded what there is to route. */
+/** Health check of a border: its router has loaded the current routes. */
 export async function routerAnswers(
   operation: Operation,
   { zone, machine }: Pick<Border, 'zone' | 'machine'>,
@@ -37,15 +40,15 @@ export async function routerAnswers(
     const { silent } = await operation.within('discovery.loaded', { revision: 0 }, { what, zone });
     const type: FailureType = 'GateFailed';
     if (silent.includes(instanceId))
-      throw ApplicationFailure.nonRetryable(`Cannot use ${machine}: its router is silent`, type);
+      throw ApplicationFailure.nonRetryable(`Cannot use ${machine}: its router is not responding`, type);
   });
 }
 
 export async function leadTo(operation: Operation, manifest: Ledger, border: Border): Promise<void> {
-  await lead(operation, manifest, border, 'to');
+  await redirectTraffic(operation, manifest, border, 'to');
 }
 
-/** @param isAlive it still answers who remembers its address, so these are waited for */
+/** @param isAlive the border still serves clients that have cached its address, so wait for the DNS TTL to expire */
 export async function leadAway(
   operation: Operation,
   manifest: Ledger,
@@ -53,43 +56,45 @@ export async function leadAway(
   isAlive: boolean,
 ): Promise<void> {
   const { machine } = border;
-  const names = await lead(operation, manifest, border, 'away from');
+  const names = await redirectTraffic(operation, manifest, border, 'away from');
   if (names === undefined || !isAlive) return;
   const ms = 1_000 * Math.max(...names.records.map(({ ttlSeconds }) => ttlSeconds));
-  const what = `resolvers to forget the address of ${machine}`;
+  const what = `cached DNS records of ${machine} to expire`;
   const until = new Date(Date.now() + ms).toISOString();
-  await operation.status.during({ what, until, then: 'it goes' }, () => sleep(ms, { summary: what }));
+  await operation.status.during({ what, until, then: 'the machine is removed' }, () =>
+    sleep(ms, { summary: what }),
+  );
 }
 
-/** @returns the names, where they have changed */
-async function lead(
+/** @returns the new DNS records, or `undefined` if they did not change */
+async function redirectTraffic(
   operation: Operation,
   manifest: Ledger,
   border: Border,
-  way: 'to' | 'away from',
+  direction: 'to' | 'away from',
 ): Promise<PlanOf<'dns-records'> | undefined> {
   const { machine, domain } = border;
-  const summary = `leading the zone's names ${way} ${machine}`;
-  const change = way === 'to' ? withBorder : withoutBorder;
+  const summary = `directing the zone's traffic ${direction} ${machine}`;
+  const change = direction === 'to' ? withBorder : withoutBorder;
   const steps = [
     PUBLIC_NAMES,
     balancerStep('border'),
     instanceStep(machine),
     ...(ofMachine(machine).steps ?? []),
   ];
-  const parts = await partsOfSteps(operation, border, steps, "reading the zone's names");
+  const parts = await partsOfSteps(operation, border, steps, "reading the zone's DNS records");
   const balancer = parts.find(({ kind }) => kind === 'load-balancer');
   const privateIp = parts.find(({ kind }) => kind === 'instance')?.ref?.['privateIp'];
   if (balancer !== undefined && typeof privateIp === 'string') {
     const balanced = amended(
       balancer,
-      withTarget(balancer.plan as PlanOf<'load-balancer'>, privateIp, way === 'to'),
+      withTarget(balancer.plan as PlanOf<'load-balancer'>, privateIp, direction === 'to'),
     );
     if (balanced !== undefined) await amendPart(operation, manifest, balanced, summary);
   }
   const part = parts.find(({ step }) => step === PUBLIC_NAMES);
   const publicIp = parts.find(({ kind }) => kind === 'elastic-ip')?.ref?.['publicIp'];
-  // One that was only begun has no address that anybody knows.
+  // An Elastic IP whose allocation never finished has no known address.
   if (part === undefined || typeof publicIp !== 'string') return undefined;
   const names = change(part.plan as PlanOf<'dns-records'>, { name: `${machine}.${domain}`, publicIp });
   const amendment = amended(part, names);
@@ -98,8 +103,7 @@ async function lead(
   return names;
 }
 
-// Registers a border in service discovery later, because discovery runs on the directors and they were down when it started.
-
+/** A border whose registration has to wait, because discovery runs on the directors and they were down. */
 interface Deferred {
   /** The step that would register the new machine. */
   readonly step: PlannedStep;

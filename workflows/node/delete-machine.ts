@@ -9,7 +9,10 @@ import { undoOfPart } from '../manifest/resources.ts';
 
 const LAYERS: Partial<Record<Kind, number>> = { instance: 3, host: 3, node: 2, 'elastic-ip': 0 };
 
-/** The machine first: what runs could register again. Then its node, then what led to it. */
+/**
+ * Deletes a machine's resources. The instance goes first, because a running kubelet could register again. Then come the
+ * Node object, the remaining resources, and last the Elastic IP.
+ */
 export async function unmake(
   operation: Operation,
   plan: RemovePlan,
@@ -23,7 +26,7 @@ export async function unmake(
   if (stuck.length > 0) throw failLeftover(operation, stuck, []);
 }
 
-/** The Node object of a machine that the zone was created with, which its manifest does not list. */
+/** An entry for the Node object of one of the zone's initial machines, which the manifest does not list. */
 function nodeEntry(
   { machine, node, instanceId }: RemovePlan,
   parts: readonly ManifestEntry[],

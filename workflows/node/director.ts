@@ -1,3 +1,4 @@
+/** Health and quorum checks for adding and removing directors. */
 import { MINUTE } from '../../domain/durations.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
@@ -11,22 +12,22 @@ import { orTerminate } from './terminate-fallback.ts';
 const membersOf = ({ steps }: JoinPlan) =>
   steps.flatMap((step) => (step.kind === 'etcd-member' ? [step.plan as PlanOf<'etcd-member'>] : []));
 
-/** The gate of a director, before anything is made: etcd misses nobody and has nobody half way. */
+/** Checked before a director is created: all etcd members are healthy, and none is still joining. */
 export async function etcdAdmits(operation: Operation, plan: JoinPlan): Promise<void> {
   for (const { cluster, name, peerUrl } of membersOf(plan)) {
     await operation.look(
       'etcd.admits',
       { cluster, name, peerUrl },
-      `looking whether etcd "${cluster}" takes another member`,
+      `checking that etcd "${cluster}" can accept another member`,
       operation.input.zone,
     );
   }
 }
 
 /**
- * The gate of a director, after its vote: its own API server answers, and etcd as a whole takes writes.
+ * Health check of a director that has become a voting member: its API server is ready, and etcd accepts writes.
  *
- * @param members how many etcd has then
+ * @param members expected number of etcd members
  */
 export async function directorAnswers(
   operation: Operation,
@@ -40,7 +41,7 @@ export async function directorAnswers(
     { address: privateIp },
     { what: `the API server of ${name} to be ready`, zone },
   );
-  await operation.waitFor('etcd.health', { members }, { what: 'etcd to take and give back a value', zone });
+  await operation.waitFor('etcd.health', { members }, { what: 'etcd to pass a write and read check', zone });
 }
 
 const membersAfter = (plan: JoinPlan): number => {
@@ -48,15 +49,15 @@ const membersAfter = (plan: JoinPlan): number => {
   return Object.keys(kubernetes?.others ?? {}).length + 1;
 };
 
-/** Who lets a director go by force knows that something is wrong, and waits no longer than this. */
-const SILENT_MS = MINUTE;
+/** Timeout for etcd during a forced removal, where the user already knows that something is wrong. */
+const FORCED_TIMEOUT_MS = MINUTE;
 
 /**
- * Refuses to remove a director whose members their clusters cannot do without. Called before anybody is asked, and
- * again just before the members go. A refusal ends the operation: what stands in the way is another machine.
+ * Refuses to remove a director if an etcd cluster would lose its quorum. Called before the approval, and again just before
+ * the members are removed. A refusal ends the operation without a question, because the cause is another machine.
  *
- * @returns false for one that a person lets go by force though its etcd answers nobody: it has lost its quorum, and is to
- *   be restored once a single director is left
+ * @returns false if etcd is not responding and the user forces the removal anyway. The cluster has lost its quorum then,
+ *   and has to be restored once a single director is left.
  */
 export async function refuseBelowQuorum(
   operation: Operation,
@@ -64,46 +65,43 @@ export async function refuseBelowQuorum(
 ): Promise<boolean> {
   for (const member of members) {
     await operation.gate();
-    const summary = `looking whether etcd "${member.cluster}" can miss ${machine}`;
-    const patience = force ? { scheduleToCloseTimeout: SILENT_MS } : {};
-    const look = () => scheduleLook('etcd.releases', member, { ...LOOK, ...patience, summary }, zone);
-    if (!force) await operation.orDecide(summary, look, 'GateFailed');
-    else if (!(await orTerminate(operation, machine, () => look().catch(silent), 'GateFailed'))) return false;
+    const summary = `checking that etcd "${member.cluster}" keeps its quorum without ${machine}`;
+    const timeout = force ? { scheduleToCloseTimeout: FORCED_TIMEOUT_MS } : {};
+    const check = () => scheduleLook('etcd.releases', member, { ...LOOK, ...timeout, summary }, zone);
+    if (!force) await operation.orDecide(summary, check, 'GateFailed');
+    else if (!(await orTerminate(operation, machine, () => check().catch(throwGaveUp), 'GateFailed')))
+      return false;
   }
   return true;
 }
 
-const silent = (error: unknown): never => {
-  throw gaveUpAfter(
-    SILENT_MS,
-    'etcd to answer, without which nobody knows whether it keeps its quorum',
-    error,
-  );
+const throwGaveUp = (error: unknown): never => {
+  throw gaveUpAfter(FORCED_TIMEOUT_MS, 'etcd to respond (its quorum cannot be checked otherwise)', error);
 };
 
-/** Refuses to take the machine of a director away for a while when its clusters cannot do without its members. */
+/** Refuses to take a director down temporarily if an etcd cluster would lose its quorum meanwhile. */
 export async function refuseUnlessSpared(
   operation: Operation,
   { members = [], machine, zone }: RemovePlan,
 ): Promise<void> {
   for (const member of members) {
     await operation.gate();
-    const summary = `looking whether etcd "${member.cluster}" can do without ${machine} for a while`;
-    const look = () => scheduleLook('etcd.spares', member, { ...LOOK, summary }, zone);
-    await operation.orDecide(summary, look, 'GateFailed');
+    const summary = `checking that etcd "${member.cluster}" tolerates a temporary outage of ${machine}`;
+    const check = () => scheduleLook('etcd.spares', member, { ...LOOK, summary }, zone);
+    await operation.orDecide(summary, check, 'GateFailed');
   }
 }
 
 /**
- * Takes a director's members out of their clusters, past the point of no return, while its machine still runs: of two
- * voters, both must agree.
+ * Removes a director's members from their etcd clusters, after the commit point. The machine must still be running,
+ * because a cluster of two needs both votes.
  */
 export async function leaveEtcd(
   operation: Operation,
   { members = [], machine, zone }: RemovePlan,
 ): Promise<void> {
   for (const member of members.toReversed()) {
-    const summary = `taking ${machine} out of etcd "${member.cluster}"`;
+    const summary = `removing ${machine} from etcd "${member.cluster}"`;
     await operation.act('etcd.remove', member, summary, zone);
   }
 }

@@ -9,17 +9,17 @@ import { askWhetherItGoes } from './terminate-fallback.ts';
 
 type Known = Pick<Drained, 'ready' | 'blocked'>;
 type DrainedNode = RemovePlan & Known & { readonly uid: string };
-type Order = Omit<Drain, 'known'>;
+type DrainRequest = Omit<Drain, 'known'>;
 
-/** `dead`: its machine went off meanwhile, and its pods will not end by themselves. `left`: they shall end with it. */
+/** `dead`: the machine stopped, so its pods will not terminate. `left`: the user chose to terminate it with its pods. */
 export type Emptied = 'empty' | 'dead' | 'left';
 
-/** What has just been asked to go is looked at once more before a person is bothered, milliseconds. */
-const ONCE_MORE_MS = 10_000;
+/** Time that newly evicted pods get before the user is asked. */
+const RECHECK_MS = 10_000;
 
 /**
- * Lets everything leave a node that must, and says all the time which pod is kept by what. At the deadline a person
- * decides, unless all that is left is within the time that it was promised.
+ * Evicts the node's pods, and keeps reporting which pod is blocked by what. At the deadline it asks the user, unless all
+ * remaining pods are still within their grace periods.
  */
 export async function drainNode(
   operation: Operation,
@@ -27,7 +27,7 @@ export async function drainNode(
   deadlineMs: number,
 ): Promise<Emptied> {
   const { node = '', instanceId, uid, machine, zone } = plan;
-  let order: Order = {
+  let order: DrainRequest = {
     node,
     instanceId,
     uid,
@@ -40,14 +40,14 @@ export async function drainNode(
   for (let round = 1; ;) {
     const end = await drainUntil(operation, plan, { order, until, known });
     if (end !== 'late') return end;
-    const left = await operation.act('node.drain', order, `looking at what is left on ${machine}`, zone);
+    const left = await operation.act('node.drain', order, `checking the remaining pods on ${machine}`, zone);
     if (left.state !== 'left') return 'empty';
     known = left;
     if (left.blocked.length === 0) {
-      until = Math.max(Date.now() + ONCE_MORE_MS, Date.parse(left.until ?? '') || 0);
+      until = Math.max(Date.now() + RECHECK_MS, Date.parse(left.until ?? '') || 0);
       continue;
     }
-    const choice = await whatNow(operation, machine, left.blocked, { round, order });
+    const choice = await askAboutBlockedPods(operation, machine, left.blocked, { round, order });
     if (choice === 'abort') throw declined(`${machine} was not drained in time`);
     if (choice === 'terminate') return 'left';
     if (choice === 'skip-budgets') order = { ...order, skipBudgets: true };
@@ -56,19 +56,19 @@ export async function drainNode(
   }
 }
 
-/** Only what can help is offered: pods that were asked to end already are not helped by being deleted. */
-function whatNow(
+/** Offers `skip-budgets` only if an eviction is blocked: deleting a pod that is already terminating does not help. */
+function askAboutBlockedPods(
   operation: Operation,
   machine: string,
   blocked: readonly Blocked[],
-  { round, order }: { readonly round: number; readonly order: Order },
+  { round, order }: { readonly round: number; readonly order: DrainRequest },
 ): Promise<string> {
-  const because = `${machine} is not drained in time: ${blockedText(blocked, 3)}`;
+  const because = `${machine} was not drained in time: ${blockedText(blocked, 3)}`;
   const canDelete = order.skipBudgets !== true && blocked.some(({ by }) => by === 'eviction');
   if (!canDelete) return askWhetherItGoes(operation, machine, because);
   return operation.ask({
     id: `drain-${round}`,
-    text: `${because}. Wait as long again, delete pods without asking budgets, terminate the machine with what is left on it, or abort?`,
+    text: `${because}. Wait again, delete the pods ignoring disruption budgets, terminate the machine with its remaining pods, or abort?`,
     choices: ['wait', 'skip-budgets', 'terminate', 'abort'],
     default: 'abort',
   });
@@ -77,7 +77,11 @@ function whatNow(
 async function drainUntil(
   operation: Operation,
   plan: RemovePlan,
-  { order, until, ...before }: { readonly order: Order; readonly until: number; readonly known: Known },
+  {
+    order,
+    until,
+    ...before
+  }: { readonly order: DrainRequest; readonly until: number; readonly known: Known },
 ): Promise<Emptied | 'late'> {
   const { machine, zone } = plan;
   let { known } = before;
@@ -86,33 +90,33 @@ async function drainUntil(
     const left = until - Date.now();
     if (left <= 0) return 'late';
     const waiting = {
-      what: whatFor(machine, known.blocked),
+      what: waitText(machine, known.blocked),
       giveUpMs: left,
       zone,
-      then: 'a person decides: wait, skip the budgets, terminate the machine, or abort',
+      then: 'you are asked to wait, skip the budgets, terminate the machine, or abort',
       summary: `draining ${machine}`,
     };
-    const seen = await orLate(
+    const status = await orLate(
       operation.orDecide(
         `draining ${machine}`,
         () => operation.within('node.drain', drain, waiting),
         'GaveUp',
       ),
     );
-    if (seen === 'late') return 'late';
-    // A Node object that somebody deleted has no pods to move any more.
-    if (seen.state !== 'left') return 'empty';
-    known = seen;
-    if (!seen.ready && !(await isAlive(operation, plan))) return 'dead';
+    if (status === 'late') return 'late';
+    // If the Node object was deleted, there are no pods left to evict.
+    if (status.state !== 'left') return 'empty';
+    known = status;
+    if (!status.ready && !(await isAlive(operation, plan))) return 'dead';
   }
 }
 
-const whatFor = (machine: string, blocked: readonly Blocked[]): string =>
+const waitText = (machine: string, blocked: readonly Blocked[]): string =>
   blocked.length === 0
     ? `the pods of ${machine} to leave`
     : `the pods of ${machine} to leave: ${blockedText(blocked)}`;
 
-/** The deadline of the drain is no failure of it; what refuses is one, and was asked about. */
+/** Turns the drain deadline into `late`. Other failures have already been put to the user, and are rethrown. */
 async function orLate(draining: Promise<Drained>): Promise<Drained | 'late'> {
   try {
     return await draining;

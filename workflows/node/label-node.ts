@@ -1,3 +1,9 @@
+/**
+ * LabelNode: changes the labels of one node.
+ *
+ * 1. Set the labels on the Node object. Undo: restore the previous values.
+ * 2. Commit point: record them in the manifest, which service placement reads.
+ */
 import { operations } from '../../domain/operations.ts';
 import { labelsText, labelStep, type LabelPlan } from '../../domain/zone/operations/label.ts';
 import { approve } from '../runtime/approval.ts';
@@ -13,7 +19,6 @@ export interface LabelNodeResult {
   readonly labels: Readonly<Record<string, string | null>>;
 }
 
-/** Labels a node, then writes it down, since services are placed by what the manifest says of groups. */
 export const labelNode = (raw: unknown): Promise<LabelNodeResult> =>
   runOperation(operations.LabelNode, raw, async (operation, input) => {
     const plan = await planned(operation, 'LabelNode', input);
@@ -29,13 +34,13 @@ export const labelNode = (raw: unknown): Promise<LabelNodeResult> =>
     return { zone, machine, labels };
   });
 
-/** What an approved change of one node's labels does. */
+/** Applies an approved label change to one node. */
 export async function relabel(operation: Operation, manifest: Ledger, plan: LabelPlan): Promise<void> {
   const { zone, machine, node, instanceId, labels } = plan;
   const wanted = { node, instanceId, keys: Object.keys(labels) };
-  const before = await operation.look('node.labels', wanted, `looking how ${machine} is labelled`, zone);
+  const before = await operation.look('node.labels', wanted, `reading the labels of ${machine}`, zone);
   await applyPlan(operation, [labelStep(plan, before)]);
-  await operation.pastReturn(`${machine} has its labels`, async () => {
+  await operation.pastReturn(`${machine} is relabelled`, async () => {
     manifest.note(plan.admission);
     await manifest.written();
   });

@@ -7,13 +7,13 @@ import { orTerminate } from './terminate-fallback.ts';
 type Machine = Pick<RemovePlan, 'instanceId' | 'machine'>;
 
 const stateOf = async (operation: Operation, { instanceId, machine }: Machine): Promise<string> => {
-  const summary = `looking at the machine ${machine}`;
+  const summary = `reading the instance state of ${machine}`;
   return (await operation.look('instance.look', { instanceId }, summary)).state;
 };
 
 /**
- * True for a machine that runs or may yet; false for one that is off for good or at least stands still. A node that
- * reports nothing may only be cut off: EC2 alone can say this.
+ * True if the instance is running or pending. A node that stops reporting may only be partitioned from the network, so
+ * this asks EC2.
  */
 export async function isAlive(operation: Operation, machine: Machine): Promise<boolean> {
   if (machine.instanceId === '') return false;
@@ -22,31 +22,31 @@ export async function isAlive(operation: Operation, machine: Machine): Promise<b
 }
 
 /**
- * Takes the pods from a machine that is off. One that is terminated takes its node with it; any other could come back,
- * so Kubernetes is told first that it does not.
+ * Releases the pods of a machine that is not running. A terminated machine needs nothing, because its node is deleted.
+ * A stopped one could start again, so its node is first marked out of service.
  *
- * @returns false when they are still there, and go with the machine
+ * @returns false if the pods are still there; they disappear when the machine is deleted
  */
 export async function takeFromDead(operation: Operation, plan: RemovePlan): Promise<boolean> {
   const { instanceId, machine, node = '', zone } = plan;
   const state = await stateOf(operation, plan);
   if (state === 'terminated' || state === 'shutting-down') return false;
-  const patience = {
+  const timeouts = {
     giveUpMs: 15 * MINUTE,
     progressMs: 2 * MINUTE,
-    then: 'a person decides: wait, terminate it all the same, or abort',
+    then: 'you are asked to wait, terminate the machine anyway, or abort',
   };
-  const stands = await orTerminate(operation, machine, () =>
+  const hasStopped = await orTerminate(operation, machine, () =>
     operation.within(
       'instance.state',
       { instanceId, until: 'stopped' },
-      { ...patience, what: `machine ${machine} to stand still` },
+      { ...timeouts, what: `machine ${machine} to stop` },
     ),
   );
-  if (!stands) return false;
+  if (!hasStopped) return false;
   await applyPlan(operation, drainSteps(plan).off);
-  const what = `Kubernetes to take the pods of ${machine} away`;
+  const what = `Kubernetes to delete the pods of ${machine}`;
   return orTerminate(operation, machine, () =>
-    operation.within('node.empty', { node, instanceId }, { ...patience, what, zone }),
+    operation.within('node.empty', { node, instanceId }, { ...timeouts, what, zone }),
   );
 }

@@ -1,3 +1,12 @@
+/**
+ * NodeJoin: adds one machine to an active zone.
+ *
+ * 1. Check the API server and, for a director, that etcd can accept a member.
+ * 2. Create the machine and its resources: instance, certificates, routes, memberships. Undo: delete them in reverse.
+ * 3. Run the role's health check: a test pod (worker), API server and etcd (director), or the router (border).
+ * 4. For a border, commit point: add it to the DNS records and the load balancer.
+ * 5. For a worker, label the node and make it schedulable. Undo: taint it again.
+ */
 import { operations } from '../../domain/operations.ts';
 import { mustRef } from '../../domain/plan.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
@@ -15,11 +24,10 @@ export interface NodeJoinResult {
   readonly machine: string;
   readonly instanceId: string;
   readonly privateIp: string;
-  /** What a pod on the new node answered; directors run no pods. */
+  /** The response of the test pod on the new node. Only workers have one. */
   readonly answered?: { readonly pod: string; readonly node: string; readonly address: string };
 }
 
-/** Joins one machine to an active zone. It takes work only after a pod on it has answered over the zone's network. */
 export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
   runOperation(operations.NodeJoin, raw, async (operation, input) => {
     const plan = await planned(operation, 'NodeJoin', input);
@@ -27,7 +35,7 @@ export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
     return joinMachine(operation, input, plan);
   });
 
-/** What an approved join does: a machine that is replaced has its successor join so, too. */
+/** Runs an approved join. Also used for the successor of a replaced machine. */
 export async function joinMachine(
   operation: Operation,
   place: { readonly zone: string; readonly bucket: string },
@@ -37,14 +45,14 @@ export async function joinMachine(
   await zoneAnswers(operation, place.zone);
   await etcdAdmits(operation, plan);
   const { name: machine, role, privateIp } = plan.machine;
-  return joinBy(operation, place, { steps: plan.steps, refs }, async (made, manifest) => {
-    const instanceId = mustRef(made, instanceStep(machine));
-    const answered = await podAnswers(operation, plan, made);
+  return joinBy(operation, place, { steps: plan.steps, refs }, async (created, manifest) => {
+    const instanceId = mustRef(created, instanceStep(machine));
+    const answered = await podAnswers(operation, plan, created);
     if (role === 'director') await directorAnswers(operation, plan);
     if (role === 'border') {
       const border = { ...place, domain: plan.domain, machine };
       await routerAnswers(operation, border, instanceId);
-      await operation.pastReturn(`${machine} takes requests`, () => leadTo(operation, manifest, border));
+      await operation.pastReturn(`${machine} receives traffic`, () => leadTo(operation, manifest, border));
     }
     return {
       zone: place.zone,

@@ -1,3 +1,11 @@
+/**
+ * NodeRemove: removes one machine from an active zone.
+ *
+ * 1. For a director, check that etcd keeps its quorum.
+ * 2. Cordon the node and deregister its service instances. Undo: uncordon and register them again.
+ * 3. Drain the node, and wait until its services have recovered elsewhere.
+ * 4. Commit point: take the machine out of DNS and etcd, terminate it, delete its resources and update the manifest.
+ */
 import { operations } from '../../domain/operations.ts';
 import { approve } from '../runtime/approval.ts';
 import { planned } from '../runtime/plan.ts';
@@ -5,10 +13,6 @@ import { runOperation } from '../runtime/run-operation.ts';
 import { refuseBelowQuorum } from './director.ts';
 import { lookAtMachine, removalText, removeMachine, type NodeRemoveResult } from './remove-machine.ts';
 
-/**
- * Removes one machine from an active zone: drained where it can be, then terminated, then forgotten. An abort before
- * the machine is terminated restores everything; after it there is no way back.
- */
 export const nodeRemove = (raw: unknown): Promise<NodeRemoveResult> =>
   runOperation(operations.NodeRemove, raw, async (operation, input) => {
     const plan = await planned(operation, 'NodeRemove', input);

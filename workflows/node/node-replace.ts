@@ -1,3 +1,12 @@
+/**
+ * NodeReplace: replaces one machine of an active zone.
+ *
+ * 1. If the zone watch found the machine unresponsive, confirm that and stop the machine. No undo.
+ * 2. Join the new machine, as NodeJoin does. Once it has joined it is kept, because pods move to it.
+ * 3. Remove the old machine, as NodeRemove does. Until it is terminated, an abort returns it to service.
+ *
+ * The old machine goes first if the plan says so, or if the new one takes over its slot: see `replaceInSlot`.
+ */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { ReplacePlan } from '../../domain/zone/operations/replace.ts';
 import { isProven, troubled } from '../../domain/zone/state/witnesses.ts';
@@ -22,22 +31,18 @@ export interface NodeReplaceResult {
   readonly removed: NodeRemoveResult;
 }
 
-/**
- * Replaces one machine of an active zone: the new one takes work before the old one is touched, but for a director whose slot
- * it takes. Until the old one is terminated,
- * an abort gives it its work back. The new one stays then, since pods have moved there.
- */
 export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
   runOperation(operations.NodeReplace, raw, async (operation, input) => {
     const plan = await planned(operation, 'NodeReplace', input);
     const { join, remove, hash } = plan;
     let before = await lookAtMachine(operation, input, remove);
-    const isSilent = before.alive && input.orSilent === true && (await isStillSilent(operation, input));
-    if (!isSilent) mustBeOff(input, before);
-    if (plan.inSlot || isSilent) await mustBeSpared(operation, remove, before);
-    await approve(operation, hash, whatOf(plan, before));
-    if (isSilent) {
-      await switchOff(operation, remove);
+    const isUnresponsive =
+      before.alive && input.orSilent === true && (await isStillUnresponsive(operation, input));
+    if (!isUnresponsive) refuseIfRunning(input, before);
+    if (plan.inSlot || isUnresponsive) await mustBeSpared(operation, remove, before);
+    await approve(operation, hash, replacementText(plan, before));
+    if (isUnresponsive) {
+      await stopMachine(operation, remove);
       before = { ...before, alive: false };
     }
     if (plan.inSlot) return replaceInSlot(operation, input, plan, before);
@@ -47,46 +52,51 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
     }
     const joined = await joinMachine(operation, input, join);
     operation.keep(`${join.machine.name} has joined`);
-    // What it carries may have changed while the other joined.
+    // The old machine's pods may have changed during the join.
     const found = await lookAtMachine(operation, input, remove);
-    mustBeOff(input, found);
+    refuseIfRunning(input, found);
     const removed = await removeMachine(operation, input, remove, found);
     return { zone: input.zone, joined, removed };
   });
 
-function whatOf({ join, remove, inSlot, goesFirst }: ReplacePlan, { seen }: FoundMachine): string {
+function replacementText({ join, remove, inSlot, goesFirst }: ReplacePlan, { seen }: FoundMachine): string {
   if (inSlot) return `replace the machine of ${remove.machine}, which keeps ${keptBy(remove)}`;
   const both = [`join ${join.machine.name}`, removalText(remove, seen)];
   return (goesFirst ? both.toReversed() : both).join(', then ');
 }
 
-/** The witnesses are heard once more: the operation may have waited for its turn. */
-async function isStillSilent(
+/** Asks EC2 and a border again, because the operation may have waited a long time for the lock. */
+async function isStillUnresponsive(
   operation: Operation,
   { zone, bucket, instanceId }: InputOf<'NodeReplace'>,
 ): Promise<boolean> {
-  const seen = await operation.look('machines.watch', { bucket, zone, known: [], limitMs: 0 }, 'asking EC2');
+  const seen = await operation.look(
+    'machines.watch',
+    { bucket, zone, known: [], limitMs: 0 },
+    'reading the instance states from EC2',
+  );
   const { directors = [] } = seen;
-  const health = await operation.look('cluster.watch', { directors, limitMs: 0 }, 'asking a border', zone);
+  const health = await operation.look(
+    'cluster.watch',
+    { directors, limitMs: 0 },
+    'checking the zone from a border',
+    zone,
+  );
   return troubled(seen, health).some((one) => one.instanceId === instanceId && isProven(one));
 }
 
-/** What runs on it unheard must not go on beside what takes its place. */
-async function switchOff(
+/** Stops an unresponsive machine, so that its workloads cannot keep running next to their replacements. */
+async function stopMachine(
   operation: Operation,
   { instanceId, machine }: ReplacePlan['remove'],
 ): Promise<void> {
-  await operation.pastReturn(`${machine} is switched off`, () =>
-    operation.act('instance.switch-off', { instanceId }, `switching off ${machine}`),
+  await operation.pastReturn(`${machine} is stopped`, () =>
+    operation.act('instance.switch-off', { instanceId }, `stopping ${machine}`),
   );
-  await operation.waitFor(
-    'instance.state',
-    { instanceId, until: 'stopped' },
-    { what: `${machine} to stand still` },
-  );
+  await operation.waitFor('instance.state', { instanceId, until: 'stopped' }, { what: `${machine} to stop` });
 }
 
-/** @throws {ApplicationFailure} of type `Declined` for one that is only to go while it is off, and has come back */
-function mustBeOff({ onlyOff, machine }: InputOf<'NodeReplace'>, { alive }: FoundMachine): void {
-  if (onlyOff && alive) throw declined(`${machine} is at work again, so it stays`);
+/** @throws {ApplicationFailure} `Declined` if the machine may only be replaced while it is down, and it is running */
+function refuseIfRunning({ onlyOff, machine }: InputOf<'NodeReplace'>, { alive }: FoundMachine): void {
+  if (onlyOff && alive) throw declined(`${machine} is running again, so it is not replaced`);
 }

@@ -1,3 +1,4 @@
+/** Drains and deletes one machine. Shared by NodeRemove, NodeReplace and UpdateZone. */
 import { TemporalFailure } from '@temporalio/workflow';
 import type { NodeSeen } from '../../activities/node/node-queries.ts';
 import { MINUTE } from '../../domain/durations.ts';
@@ -26,21 +27,21 @@ import { unmake } from './delete-machine.ts';
 export interface NodeRemoveResult {
   readonly zone: string;
   readonly machine: string;
-  /** Empty where none was known. */
+  /** Empty if the machine had no known instance. */
   readonly instanceId: string;
-  /** Parts of the zone that are gone. */
+  /** Number of resources deleted. */
   readonly removed: number;
-  /** Pods that were asked to go. */
+  /** Number of pods evicted. */
   readonly evicted: number;
-  /** Which services are not back at their strength, and why; absent when all are. */
+  /** Which services have not recovered their instance count, and why. Absent if all have. */
   readonly notBack?: string;
 }
 
-const OF_ETCD: readonly Kind[] = ['etcd-member', 'etcd-voter'];
+const ETCD_KINDS: readonly Kind[] = ['etcd-member', 'etcd-voter'];
 
 export type RemoveInput = Pick<InputOf<'NodeRemove'>, 'zone' | 'bucket' | 'drainDeadlineMs'>;
 
-/** A machine that shall go, as it is found. */
+/** The current state of a machine that is to be removed. */
 export interface FoundMachine {
   readonly parts: readonly ManifestEntry[];
   readonly alive: boolean;
@@ -53,12 +54,12 @@ export async function lookAtMachine(
   plan: RemovePlan,
 ): Promise<FoundMachine> {
   const wanted = { bucket, key: manifestKey(zone), ...ofMachine(plan.machine) };
-  const parts = await operation.look('manifest.parts', wanted, `reading the parts of ${plan.machine}`);
+  const parts = await operation.look('manifest.parts', wanted, `reading the resources of ${plan.machine}`);
   const alive = await isAlive(operation, plan);
-  return { parts, alive, seen: await look(operation, plan) };
+  return { parts, alive, seen: await describeNode(operation, plan) };
 }
 
-/** What an approved removal does. */
+/** Runs an approved removal. */
 export async function removeMachine(
   operation: Operation,
   input: RemoveInput,
@@ -67,26 +68,26 @@ export async function removeMachine(
 ): Promise<NodeRemoveResult> {
   const manifest = zoneParts(operation, input);
   await manifest.hold();
-  const weakened =
+  const missingCapacity =
     seen?.uid === undefined
       ? undefined
-      : await empty(operation, plan, { ...seen, uid: seen.uid }, alive, input);
+      : await emptyNode(operation, plan, { ...seen, uid: seen.uid }, alive, input);
   const isMember = await refuseBelowQuorum(operation, plan);
   const short = await operation.pastReturn(NO_RETURN, async () => {
     if (plan.role === 'border') await leadAway(operation, manifest, { ...input, ...plan }, alive);
     if (isMember) await leaveEtcd(operation, plan);
-    // Of an etcd that answers nobody nothing can be undone either.
-    const own = isMember ? parts : parts.filter(({ kind }) => !OF_ETCD.includes(kind));
+    // Memberships cannot be removed from an etcd that is not responding.
+    const own = isMember ? parts : parts.filter(({ kind }) => !ETCD_KINDS.includes(kind));
     await operation.orDecide(`removing ${plan.machine}`, () => unmake(operation, plan, own));
     await manifest.forget(parts.map(({ step }) => step));
     if (plan.role === 'worker')
       await operation.act(
         'services.moved',
         { bucket: input.bucket, zone: input.zone, at: new Date().toISOString() },
-        `writing who runs the services of ${plan.machine}`,
+        `recording where the services of ${plan.machine} now run`,
       );
     await purgeEvidence(operation, input.zone, parts);
-    return weakened && notBack(operation, plan, weakened);
+    return missingCapacity && recoveryProblem(operation, plan, missingCapacity);
   });
   const { zone, machine, instanceId } = plan;
   return {
@@ -99,54 +100,54 @@ export async function removeMachine(
   };
 }
 
-/** What the node carries; unknown where nobody in the zone answers and a person lets the machine go all the same. */
-async function look(operation: Operation, plan: RemovePlan): Promise<NodeSeen | undefined> {
+/** Describes the node and its pods. `undefined` if the zone does not respond and the user removes the machine anyway. */
+async function describeNode(operation: Operation, plan: RemovePlan): Promise<NodeSeen | undefined> {
   const { node, instanceId, machine, zone } = plan;
   if (node === undefined) return undefined;
   await operation.gate();
-  const summary = `looking at what ${machine} carries`;
+  const summary = `listing the pods on ${machine}`;
   let seen: NodeSeen | undefined;
   await orTerminate(operation, machine, async () => {
     try {
       seen = await scheduleLook('node.look', { node, instanceId }, { ...LOOK, summary }, zone);
     } catch (error) {
-      throw gaveUpAfter(5 * MINUTE, `a worker of ${zone} to say what ${machine} carries`, error);
+      throw gaveUpAfter(5 * MINUTE, `the Temporal worker of ${zone} to list the pods on ${machine}`, error);
     }
   });
   return seen;
 }
 
-/** As a person approves it: what will block comes first. */
+/** The removal as worded in the approval question. Pods that will block the drain come first. */
 export function removalText({ machine, domain }: RemovePlan, seen: NodeSeen | undefined): string {
   if (seen === undefined) return `remove ${machine} from ${domain}`;
   const blocked = seen.blocked.length > 0 ? ` (${blockedText(seen.blocked)})` : '';
-  const lost = seen.lost.length > 0 ? `; nobody makes anew ${seen.lost.join(', ')}` : '';
+  const lost = seen.lost.length > 0 ? `; no controller will recreate ${seen.lost.join(', ')}` : '';
   return `remove ${machine}${blocked} from ${domain}: ${seen.evict.length} pods are evicted${lost}`;
 }
 
 /**
- * Empties the node, in the way that the state of its machine allows, until its services serve elsewhere.
+ * Drains the node, or releases its pods if the machine is down, and waits until its services have recovered elsewhere.
  *
- * @returns how strong they were, where they can only be so again once the machine is gone
+ * @returns the instance counts still to be reached, if the services can recover only once the machine is deleted
  */
-async function empty(
+async function emptyNode(
   operation: Operation,
   plan: RemovePlan,
   seen: NodeSeen & { readonly uid: string },
   alive: boolean,
   { drainDeadlineMs }: RemoveInput,
 ): Promise<Strength | undefined> {
-  await mayLose(operation, plan, seen);
-  const strength = await strengthOf(operation, plan, seen.services);
+  await confirmPodLoss(operation, plan, seen);
+  const counts = await countInstances(operation, plan, seen.services);
   await applyPlan(operation, drainSteps(plan).leave);
   const end = alive ? await drainNode(operation, { ...plan, ...seen }, drainDeadlineMs) : 'dead';
   const isEmpty = end === 'dead' ? await takeFromDead(operation, plan) : end === 'empty';
   if (seen.services.length === 0) return undefined;
-  return isEmpty && (await areBack(operation, plan, strength)) ? undefined : strength;
+  return isEmpty && (await waitForRecovery(operation, plan, counts)) ? undefined : counts;
 }
 
-/** Pods without a controller are gone for good: somebody must have said so. */
-async function mayLose(
+/** Pods without a controller are not recreated, so deleting them needs `force` or the user's confirmation. */
+async function confirmPodLoss(
   operation: Operation,
   { force, machine }: RemovePlan,
   { lost }: NodeSeen,
@@ -154,14 +155,18 @@ async function mayLose(
   if (force || lost.length === 0) return;
   const choice = await operation.ask({
     id: 'lost-pods',
-    text: `Nobody makes anew ${lost.join(', ')} once ${machine} is gone: delete them?`.slice(0, 500),
+    text: `No controller will recreate ${lost.join(', ')} once ${machine} is removed. Delete them?`.slice(
+      0,
+      500,
+    ),
     choices: ['delete', 'abort'],
     default: 'abort',
   });
-  if (choice !== 'delete') throw declined(`Pods without a controller stay: ${lost.join(', ')}`);
+  if (choice !== 'delete')
+    throw declined(`Deleting pods without a controller was declined: ${lost.join(', ')}`);
 }
 
-/** Instances that are routed, by service. */
+/** Number of routed instances, by service. */
 export type Strength = Readonly<Record<string, number>>;
 
 interface Place {
@@ -169,14 +174,14 @@ interface Place {
   readonly machine: string;
 }
 
-/** How strong services are while their instances on the machine still serve. */
-async function strengthOf(
+/** Counts the registered instances of each service, before those on the machine are deregistered. */
+async function countInstances(
   operation: Operation,
   { zone, machine }: Place,
   services: readonly string[],
 ): Promise<Strength> {
   if (services.length === 0) return {};
-  const summary = `looking how strong the services of ${machine} are`;
+  const summary = `counting the instances of the services on ${machine}`;
   const found = await operation.look('services.look', { services }, summary, zone);
   return Object.fromEntries(
     Object.entries(found).map(([service, { generations }]) => [
@@ -186,27 +191,31 @@ async function strengthOf(
   );
 }
 
-const backAgain = (operation: Operation, { zone }: Place, strength: Strength, giveUpMs: number) =>
+const waitForCapacity = (operation: Operation, { zone }: Place, counts: Strength, giveUpMs: number) =>
   operation.within(
     'services.routed',
-    { strength },
+    { strength: counts },
     {
-      what: `${Object.keys(strength).join(', ')} to be back at full strength`,
-      then: 'a person decides: wait, terminate the machine all the same, or abort',
+      what: `${Object.keys(counts).join(', ')} to be back at full capacity`,
+      then: 'you are asked to wait, terminate the machine anyway, or abort',
       giveUpMs,
       zone,
     },
   );
 
-/** Waits until services serve elsewhere as they did; false when the machine shall go before that. */
-async function areBack(operation: Operation, place: Place, strength: Strength): Promise<boolean> {
-  return orTerminate(operation, place.machine, () => backAgain(operation, place, strength, 10 * MINUTE));
+/** Waits until the services have their previous instance counts. False if the user terminates the machine first. */
+async function waitForRecovery(operation: Operation, place: Place, counts: Strength): Promise<boolean> {
+  return orTerminate(operation, place.machine, () => waitForCapacity(operation, place, counts, 10 * MINUTE));
 }
 
-/** Which services are not back once the machine is gone, which frees what was still on it. */
-async function notBack(operation: Operation, place: Place, strength: Strength): Promise<string | undefined> {
+/** After the machine is deleted, which frees its last pods: says which services have still not recovered, if any. */
+async function recoveryProblem(
+  operation: Operation,
+  place: Place,
+  counts: Strength,
+): Promise<string | undefined> {
   try {
-    await backAgain(operation, place, strength, 3 * MINUTE);
+    await waitForCapacity(operation, place, counts, 3 * MINUTE);
     return undefined;
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;

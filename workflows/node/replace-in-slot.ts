@@ -13,11 +13,11 @@ import { joinMachine } from './node-join.ts';
 import { removeMachine, type FoundMachine, type RemoveInput } from './remove-machine.ts';
 import { unmake } from './delete-machine.ts';
 
-/** What a slot keeps for its next machine. */
+/** What the new machine inherits from the slot, as text. */
 export const keptBy = ({ role }: RemovePlan): string =>
   role === 'border' ? 'its addresses' : 'its address and its data';
 
-/** Refuses a director without which etcd decides nothing. One that is off is missed already. */
+/** Refuses to take down a director that etcd needs for its quorum. One that is already down changes nothing. */
 export async function mustBeSpared(
   operation: Operation,
   remove: RemovePlan,
@@ -26,12 +26,12 @@ export async function mustBeSpared(
   if (alive && remove.role === 'director') await refuseUnlessSpared(operation, remove);
 }
 
-/** Only a border can write there, and the zone may have none but the one that comes. */
+/** Only a border can write to discovery, and the new machine may be the zone's only border, so these steps come last. */
 const isInDiscovery = ({ kind }: Pick<ManifestEntry, 'kind'>): boolean => kind === 'discovery-member';
 
 /**
- * Gives a slot to another machine. The old one goes first. When no other can be had, the slot waits for
- * the next attempt.
+ * Replaces the machine in a slot. The old machine is deleted first, which is the commit point. If the new one cannot be
+ * created, the slot stays empty until the next attempt.
  */
 export async function replaceInSlot(
   operation: Operation,
@@ -40,29 +40,29 @@ export async function replaceInSlot(
   found: FoundMachine,
 ) {
   const { zone, domain, machine, instanceId, role } = remove;
-  const going = found.parts.filter(({ step }) => remove.parts.some((part) => part.step === step));
+  const toDelete = found.parts.filter(({ step }) => remove.parts.some((part) => part.step === step));
   if (role === 'worker') {
-    const removed = await removeMachine(operation, input, remove, { ...found, parts: going });
+    const removed = await removeMachine(operation, input, remove, { ...found, parts: toDelete });
     return { zone, joined: await joinMachine(operation, input, join), removed };
   }
   const place = { bucket: input.bucket, zone, domain, machine };
   const manifest = zoneParts(operation, place, join.steps);
   await manifest.hold();
   await mustBeSpared(operation, remove, found);
-  const stays = `the old machine of ${machine} is gone, ${keptBy(remove)} are kept for the next one`;
+  const stays = `the old machine of ${machine} is deleted, ${keptBy(remove)} are kept for the next one`;
   await operation.pastReturn(stays, async () => {
     if (role === 'border') await leadAway(operation, manifest, place, found.alive);
-    await takeAway(
+    await deleteResources(
       operation,
       manifest,
       remove,
-      going.filter((part) => !isInDiscovery(part)),
+      toDelete.filter((part) => !isInDiscovery(part)),
     );
-    await purgeEvidence(operation, zone, going);
+    await purgeEvidence(operation, zone, toDelete);
   });
-  const make = (steps: typeof join.steps, refs: Refs) =>
+  const create = (steps: typeof join.steps, refs: Refs) =>
     applyPlan(operation, steps, { ledger: manifest, refs });
-  const made = await make(
+  const made = await create(
     join.steps.filter((step) => !isInDiscovery(step)),
     new Map(Object.entries(join.uses)),
   );
@@ -72,30 +72,30 @@ export async function replaceInSlot(
     instanceId: mustRef(made, instanceStep(machine)),
     privateIp: join.machine.privateIp,
   };
-  // Without it there would be none: what is wrong from here on is for people to look at.
-  const hasAnother = `${machine} has another machine`;
-  operation.keep(hasAnother);
+  // A rollback would leave the slot empty, so the new machine is kept whatever fails from here on.
+  const commitReason = `${machine} has a new machine`;
+  operation.keep(commitReason);
   if (role === 'director') await directorAnswers(operation, join, inSlot?.directors);
   else {
-    await operation.pastReturn(hasAnother, async () => {
-      const registered = going.filter(isInDiscovery);
+    await operation.pastReturn(commitReason, async () => {
+      const registered = toDelete.filter(isInDiscovery);
       if (input.directorsDown) {
         const [step] = join.steps.filter(isInDiscovery);
         if (step) await deferRegistration(operation, manifest, { step, made, replaced: registered[0] });
       } else {
         for (const entry of registered) await deregisterFormer(operation, zone, entry);
-        await takeAway(operation, manifest, remove, registered);
-        await make(join.steps, made);
-        operation.keep(hasAnother);
+        await deleteResources(operation, manifest, remove, registered);
+        await create(join.steps, made);
+        operation.keep(commitReason);
         await routerAnswers(operation, place, joined.instanceId);
       }
       await leadTo(operation, manifest, place);
     });
   }
-  return { zone, joined, removed: { zone, machine, instanceId, removed: going.length, evicted: 0 } };
+  return { zone, joined, removed: { zone, machine, instanceId, removed: toDelete.length, evicted: 0 } };
 }
 
-async function takeAway(
+async function deleteResources(
   operation: Operation,
   manifest: ZoneParts,
   remove: RemovePlan,

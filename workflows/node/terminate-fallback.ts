@@ -5,40 +5,40 @@ import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { declined } from '../runtime/questions.ts';
 
-/** What shall become of a machine that has still to wait: `wait`, `terminate` it all the same, or `abort`. */
+/** Asks the user whether to `wait` longer, `terminate` the machine anyway, or `abort`. */
 export function askWhetherItGoes(operation: Operation, machine: string, because: string): Promise<string> {
   needsTurn(operation);
   return operation.ask({
     id: operation.status.nextQuestionId(),
-    text: `${shortened(because, 400)}. Wait as long again, terminate ${machine} all the same, or abort?`,
+    text: `${shortened(because, 400)}. Wait again, terminate ${machine} anyway, or abort?`,
     choices: ['wait', 'terminate', 'abort'],
     default: 'abort',
   });
 }
 
 /**
- * Waits for what should be so before a machine goes. When it is not in time a person decides.
+ * Waits for a precondition of terminating a machine, and asks the user if the wait times out.
  *
- * @param wait gives up with `GaveUp`
- * @param passing failures that no answer of a person changes
- * @returns false when the machine shall go all the same
+ * @param wait fails with `GaveUp` on timeout
+ * @param rethrown failure types that are thrown without asking, because no answer would help
+ * @returns false if the user chose to terminate the machine anyway
  */
 export async function orTerminate(
   operation: Operation,
   machine: string,
   wait: () => Promise<unknown>,
-  ...passing: readonly FailureType[]
+  ...rethrown: readonly FailureType[]
 ): Promise<boolean> {
   for (;;) {
     try {
-      await operation.orDecide(`waiting before ${machine} goes`, wait, 'GaveUp', ...passing);
+      await operation.orDecide(`waiting to terminate ${machine}`, wait, 'GaveUp', ...rethrown);
       return true;
     } catch (error) {
       if (failureType(error) !== 'GaveUp') throw error;
-      // What follows in further lines is evidence.
+      // Further lines are diagnostic output.
       const [because = ''] = reasonOf(error).split('\n');
       const choice = await askWhetherItGoes(operation, machine, because);
-      if (choice === 'abort') throw declined(`${machine} stays: ${because}`);
+      if (choice === 'abort') throw declined(`${machine} was not removed: ${because}`);
       if (choice === 'terminate') return false;
     }
   }

@@ -11,54 +11,59 @@ import { grow, type RollResult } from './roll.ts';
 import { adjustmentStep, growthStep, placementSteps } from './steps.ts';
 import { announced, reached } from './waits.ts';
 
-/** Starts or stops only the instances that are too few or too many, and changes what is around all of them. */
+/** Scales the running generation up or down and updates the service definition, without replacing any instance. */
 export async function adjustService(
   operation: Operation,
   plan: Adjustment,
   found: FoundService,
-  keeper: ServicesKeeper,
+  recorder: ServicesKeeper,
 ): Promise<RollResult> {
   const { service, runs, count, spec } = plan;
-  const [more, fewer] = [added(plan), ended(plan)];
+  const [toStart, toStop] = [added(plan), ended(plan)];
   const serving = found.generations.reduce((sum, one) => sum + one.announced, 0);
-  await keeper.adjusts(plan);
-  if (more.count > 0) await start(operation, plan, more, serving);
+  await recorder.adjusts(plan);
+  if (toStart.count > 0) await start(operation, plan, toStart, serving);
   if (!isSame(plan.definition, plan.definedAs)) {
     await applyPlan(operation, [adjustmentStep(plan)]);
     await reached(operation, plan);
   }
-  const keep = Math.max(0, serving - fewer.count);
-  const going = fewer.count === 0 ? [] : [fewer];
+  const keep = Math.max(0, serving - toStop.count);
+  const going = toStop.count === 0 ? [] : [toStop];
   const retirement = { going, keep, drainSeconds: spec.drain_seconds, found: found.generations };
   const cut = going.length === 0 ? [] : await retire(operation, plan, retirement);
-  await settle(operation, plan, keeper);
+  await commit(operation, plan, recorder);
   return {
     service,
     version: runs.version,
     cut,
     instances: instancesText(service, { ...runs, count }),
-    stopped: fewer.count === 0 ? '' : instancesText(service, fewer),
+    stopped: toStop.count === 0 ? '' : instancesText(service, toStop),
   };
 }
 
-async function start(operation: Operation, plan: Adjustment, more: Generation, keep: number): Promise<void> {
+async function start(
+  operation: Operation,
+  plan: Adjustment,
+  toStart: Generation,
+  keep: number,
+): Promise<void> {
   const { service, batches, health } = plan;
-  const text = instancesText(service, more);
+  const text = instancesText(service, toStart);
   await operation.asStep(`start ${text}`, async () => {
-    await applyPlan(operation, [...placementSteps(plan), growthStep(plan, more, keep)]);
-    await grow(operation, plan, more, { batches, health });
+    await applyPlan(operation, [...placementSteps(plan), growthStep(plan, toStart, keep)]);
+    await grow(operation, plan, toStart, { batches, health });
   });
   await operation.asStep(`announce ${text}`, () =>
-    announced(operation, plan, { service, ...more }, more.count),
+    announced(operation, plan, { service, ...toStart }, toStart.count),
   );
 }
 
-async function settle(operation: Operation, plan: Adjustment, keeper: ServicesKeeper): Promise<void> {
+async function commit(operation: Operation, plan: Adjustment, recorder: ServicesKeeper): Promise<void> {
   const { zone, service, runs, count, minAvailable } = plan;
-  await operation.pastReturn(`${service} is as it was specified`, async () => {
+  await operation.pastReturn(`${service} matches its spec`, async () => {
     const what = { service, stopped: [], stays: runs.generation, minAvailable };
-    const summary = `letting evictions leave ${minAvailable} of ${service}`;
+    const summary = `setting the disruption budget of ${service} to ${minAvailable} available`;
     await operation.act('service.settle', what, summary, zone);
-    await keeper.settled({ ...plan, next: { ...runs, count } });
+    await recorder.settled({ ...plan, next: { ...runs, count } });
   });
 }

@@ -1,3 +1,13 @@
+/**
+ * ApplyServices: makes a zone's services match a services file, one service at a time.
+ *
+ * 1. Compare the running services with the file, and plan.
+ * 2. Roll each service that needs new instances (`rollService`).
+ * 3. Adjust each service that only needs scaling or a new definition (`adjustService`).
+ * 4. With `prune`, remove the services that the file does not name. No undo.
+ *
+ * On failure only the current service is rolled back. Services that are finished keep their change.
+ */
 import { ApplicationFailure } from '@temporalio/workflow';
 import { DRAIN_SECONDS } from '../../domain/discovery/values.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
@@ -22,100 +32,99 @@ import { drained, thawed, type ServiceWait } from './waits.ts';
 
 export interface ApplyServicesResult {
   readonly zone: string;
-  /** Instances that were started and have taken over: `web@4…6`. */
+  /** The new instances of each rolled service, e.g. `web@4…6`. */
   readonly rolled: readonly string[];
   readonly stopped: readonly string[];
   readonly adjusted: readonly string[];
   readonly unchanged: readonly string[];
   readonly removed: readonly string[];
-  /** Services that run and that the file does not name. */
+  /** Running services that the file does not name and that were not removed. */
   readonly left: readonly string[];
 }
 
 type Input = InputOf<'ApplyServices'>;
 type List = 'rolls' | 'adjustments' | 'gone';
 
-/** How far it is: each part of the plan is done by itself, and needs nothing of those before it. */
-interface Course {
+/** State carried across continue-as-new. The plan's items are independent of each other. */
+interface Checkpoint {
   readonly outline: ApplyOutline;
-  /** Parts that are done, in their order. */
+  /** Number of finished items. */
   readonly done: number;
   readonly rolled: readonly Pick<RollResult, 'instances' | 'stopped'>[];
 }
 
-/** Brings the services of a zone to what a file says, one after the other. What failed is undone; what was done stays. */
 export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
   runOperation(operations.ApplyServices, raw, async (operation, input) => {
     await storeInlineServices(operation, input, raw);
-    let course = (operation.left as Course | undefined) ?? (await begin(operation, input));
-    const { outline, done } = course;
-    const parts = partsOf(outline, input);
-    for (const [list, at] of parts.slice(done)) {
-      const rolled = await doPart(operation, input, outline, list, at);
-      course = { outline, done: course.done + 1, rolled: [...course.rolled, ...rolled] };
-      if (course.done < parts.length) await goOn(operation, course);
+    let checkpoint = (operation.left as Checkpoint | undefined) ?? (await planAndApprove(operation, input));
+    const { outline, done } = checkpoint;
+    const items = itemsOf(outline, input);
+    for (const [list, at] of items.slice(done)) {
+      const rolled = await applyItem(operation, input, outline, list, at);
+      checkpoint = { outline, done: checkpoint.done + 1, rolled: [...checkpoint.rolled, ...rolled] };
+      if (checkpoint.done < items.length) await goOn(operation, checkpoint);
     }
     const { adjustments, unchanged, gone } = outline;
     return {
       zone: input.zone,
       adjusted: adjustments,
       unchanged,
-      rolled: course.rolled.map(({ instances }) => instances),
-      stopped: course.rolled.flatMap(({ stopped }) => (stopped === '' ? [] : [stopped])),
+      rolled: checkpoint.rolled.map(({ instances }) => instances),
+      stopped: checkpoint.rolled.flatMap(({ stopped }) => (stopped === '' ? [] : [stopped])),
       removed: input.prune ? gone : [],
       left: input.prune ? [] : gone,
     };
   });
 
-/** The plan is made from the zone store. Like the plan itself, this is written before the approval and changes no zone. */
+/** The planner reads the services from the zone store. Storing them changes no zone, so it needs no approval. */
 async function storeInlineServices(operation: Operation, { bucket }: Input, raw: unknown): Promise<void> {
   const inline = inlineServices(raw);
   if (inline === undefined) return;
-  const options = { ...LOOK, summary: 'storing the services of its input' };
+  const options = { ...LOOK, summary: 'storing the services given in the input' };
   await scheduleAct('services.store', { bucket, text: inline.text }, operation, options);
 }
 
-const partsOf = ({ rolls, adjustments, gone }: ApplyOutline, { prune }: Input): [List, number][] => [
+const itemsOf = ({ rolls, adjustments, gone }: ApplyOutline, { prune }: Input): [List, number][] => [
   ...rolls.map((_, at): [List, number] => ['rolls', at]),
   ...adjustments.map((_, at): [List, number] => ['adjustments', at]),
   ...(prune ? gone : []).map((_, at): [List, number] => ['gone', at]),
 ];
 
-/** Looks what runs, has the plan made and approved, and takes the zone over. */
-async function begin(operation: Operation, input: Input): Promise<Course> {
+/** Describes the running services, makes the plan and gets it approved. */
+async function planAndApprove(operation: Operation, input: Input): Promise<Checkpoint> {
   const { zone, bucket, services, only, changes } = input;
-  const all = await operation.look('services.names', { bucket, zone, services }, 'reading which there are');
+  const all = await operation.look('services.names', { bucket, zone, services }, 'listing the services');
   const names = only === undefined ? all : all.filter((name) => only.includes(name));
   const running = await inBatches(names, (batch) => {
-    const summary = `looking what runs of ${batch.join(', ')}`.slice(0, 200);
+    const summary = `describing ${batch.join(', ')}`.slice(0, 200);
     return operation.look('services.look', { services: batch }, summary, zone);
   });
   for (const [service, found] of Object.entries(running)) refuseAutoscalers(service, found);
   const recorded = await recordedOf(operation, input, names);
-  // What others hold is theirs to write down.
+  // Correct the record only for locked services. Other operations may be changing the rest.
   const held = Object.entries(running).filter(([service]) => changes?.includes(service) ?? true);
   await correctRecord(servicesKeeper(operation, input, recorded), recorded, Object.fromEntries(held));
-  const there = Object.fromEntries(
+  const current = Object.fromEntries(
     Object.entries(running).map(([name, found]) => [name, withoutStatus(found)]),
   );
-  const outline = await outlined(operation, 'ApplyServices', { ...input, running: there });
+  const outline = await outlined(operation, 'ApplyServices', { ...input, running: current });
   await approve(operation, outline.hash, `change services of ${zone}`);
-  mustHold(outline, input);
+  checkLockScope(outline, input);
   return { outline, done: 0, rolled: [] };
 }
 
-/** @throws {ApplicationFailure} of type `Conflict` for a plan that changes what the operation does not hold */
-function mustHold(outline: ApplyOutline, { changes, prune }: Input): void {
+/** @throws {ApplicationFailure} `Conflict` if the plan changes a service that the operation has not locked */
+function checkLockScope(outline: ApplyOutline, { changes, prune }: Input): void {
   const others = changedBy(outline, prune).filter((service) => changes?.includes(service) === false);
   if (others.length === 0) return;
   throw ApplicationFailure.nonRetryable(
-    `Cannot change ${others.join(', ')}: only ${changes?.join(', ')} were asked for; look at the plan again`,
+    `Cannot change ${others.join(', ')}: the request covers only ${changes?.join(', ')}; review the plan again`,
     'Conflict',
   );
 }
 
-/** Does one part of the plan, by what is there when its turn comes. */
-async function doPart(
+/** Applies one item of the plan, starting from the service's current state. */
+async function applyItem(
   operation: Operation,
   input: Input,
   outline: ApplyOutline,
@@ -124,17 +133,19 @@ async function doPart(
 ): Promise<RollResult[]> {
   const service = outline[list][at] ?? '';
   const [found, recorded] = await Promise.all([
-    operation.look('service.look', { service }, `looking what runs of ${service}`, input.zone),
+    operation.look('service.look', { service }, `describing ${service}`, input.zone),
     recordedOf(operation, input, [service]),
   ]);
-  const keeper = servicesKeeper(operation, input, recorded);
+  const recorder = servicesKeeper(operation, input, recorded);
   if (list === 'rolls')
-    return [await rollService(operation, await partAt(operation, 'ApplyServices', list, at), found, keeper)];
+    return [
+      await rollService(operation, await partAt(operation, 'ApplyServices', list, at), found, recorder),
+    ];
   if (list === 'adjustments')
-    await adjustService(operation, await partAt(operation, 'ApplyServices', list, at), found, keeper);
+    await adjustService(operation, await partAt(operation, 'ApplyServices', list, at), found, recorder);
   else {
     const gone = await partAt(operation, 'ApplyServices', list, at);
-    await removeOne(operation, gone, recorded[service]?.spec.drain_seconds ?? DRAIN_SECONDS, input, keeper);
+    await removeOne(operation, gone, recorded[service]?.spec.drain_seconds ?? DRAIN_SECONDS, input, recorder);
   }
   return [];
 }
@@ -144,32 +155,35 @@ async function removeOne(
   { service, generations }: Removal,
   drainSeconds: number,
   { zone, options }: Input,
-  keeper: ServicesKeeper,
+  recorder: ServicesKeeper,
 ): Promise<void> {
   await operation.pastReturn(`${service} is being removed`, async () => {
     await removeService(operation, { zone, service, options }, generations, drainSeconds);
-    await keeper.note({ [service]: null });
+    await recorder.note({ [service]: null });
   });
 }
 
-/**
- * Takes a service away: unknown to routers, drained, stopped. It goes forward only: begun again, it ends what was begun.
- */
+/** Removes a service from the routers, drains it and stops it. There is no undo; running it again finishes the job. */
 async function removeService(
   operation: Operation,
-  patience: ServiceWait,
+  target: ServiceWait,
   generations: readonly Generation[],
   drainSeconds: number,
 ): Promise<void> {
-  const { zone, service } = patience;
+  const { zone, service } = target;
   const text = generations.map((one) => instancesText(service, one)).join(', ');
   await operation.asStep(`remove ${service}`, async () => {
-    await thawed(operation, patience);
-    await operation.act('service.undefine', { service }, `letting routers forget ${service}`, zone);
-    await drained(operation, patience, generations, drainSeconds);
+    await thawed(operation, target);
+    await operation.act('service.undefine', { service }, `removing ${service} from the routers`, zone);
+    await drained(operation, target, generations, drainSeconds);
     await operation.act('service.stop', { service }, `stopping ${text}`, zone);
-    await ended(operation, patience, generations);
+    await ended(operation, target, generations);
     const stopped = generations.map(({ generation }) => generation);
-    await operation.act('service.settle', { service, stopped }, `forgetting ${service}`, zone);
+    await operation.act(
+      'service.settle',
+      { service, stopped },
+      `deleting the remaining objects of ${service}`,
+      zone,
+    );
   });
 }

@@ -15,49 +15,49 @@ import { needsTurn } from '../runtime/early-approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { LOOK, WRITE } from '../runtime/retries.ts';
 
-type About = Pick<
+type ServiceDetails = Pick<
   RecordedService,
   'spec' | 'version' | 'definition' | 'placement' | 'formerCredentials' | 'formerSecrets'
 >;
 
-/** Keeps `services.json` as the work goes, and as it was found where the work was undone. */
+/** Keeps the zone's `services.json` up to date during a change, and corrects it after a rollback. */
 export interface ServicesKeeper {
-  /** Writes what runs of a service while it is rolled; should the operation fail, it is looked up and written again. */
+  /** Records the old and new generations at the start of a roll. After a failure, the actual state is recorded. */
   begin(plan: RollPlan): Promise<void>;
   /**
-   * Says that a service is about to change, and writes where it runs then: nodes that are new to it get its credentials and
-   * secrets by that. It is looked up after a failure as well.
+   * Records the new placement before an adjustment, so that newly used nodes get the service's credentials and secrets.
+   * After a failure, the actual state is recorded.
    */
   adjusts(change: Adjustment): Promise<void>;
-  /** Writes that a service is as it was specified, which is a revision of it: no longer this operation's to undo. */
+  /** Records the finished change as a new revision. A later failure of the operation no longer affects the entry. */
   settled(plan: Settled): Promise<void>;
-  /** Writes something else about services; `null` forgets one. */
+  /** Writes entries as given. `null` removes a service. */
   note(services: Readonly<Record<string, Recorded | null>>): Promise<void>;
 }
 
-type Settled = Pick<RollPlan, 'service' | 'spec' | 'next' | 'definition'> & Pick<About, 'placement'>;
+type Settled = Pick<RollPlan, 'service' | 'spec' | 'next' | 'definition'> & Pick<ServiceDetails, 'placement'>;
 
-export type Recorded = About & { readonly generations: readonly Generation[] };
+export type Recorded = ServiceDetails & { readonly generations: readonly Generation[] };
 
 export function servicesKeeper(
   operation: Operation,
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
   recorded: Readonly<Record<string, RecordedService>>,
 ): ServicesKeeper {
-  /** Plans of rolls by service; none where the one that runs is changed. */
+  /** Services being changed, each with its roll plan, or `undefined` for an adjustment. */
   const open = new Map<string, RollPlan | undefined>();
   const { actor, actorName = actor, reason } = operation.input;
   const write = async (services: Readonly<Record<string, Recorded | null>>, revised = {}) => {
     const at = new Date().toISOString();
-    const summary = `writing what runs of ${Object.keys(services).join(', ')}`;
+    const summary = `recording the state of ${Object.keys(services).join(', ')}`;
     const entries = Object.fromEntries(
       Object.entries(services).map(([name, one]) => [
         name,
-        one && { ...withoutMore(one), operation: operation.id, at },
+        one && { ...storedFields(one), operation: operation.id, at },
       ]),
     );
     needsTurn(operation);
-    // Neither paused, aborted nor yet to be approved: what runs must be written down.
+    // The record must match what runs, even if the operation is paused, aborted or not approved yet.
     await CancellationScope.nonCancellable(() =>
       scheduleAct('services.note', { bucket, zone, at, services: entries, ...revised }, operation, {
         ...WRITE,
@@ -66,22 +66,22 @@ export function servicesKeeper(
     );
   };
   const note: ServicesKeeper['note'] = (services) => write(services);
-  const besideOld = (plan: RollPlan): About => {
+  const detailsDuringRoll = (plan: RollPlan): ServiceDetails => {
     const before = recorded[plan.service];
     return {
-      ...aboutNext(plan),
+      ...detailsOfNext(plan),
       formerCredentials: before ? credentialsOf(before) : [],
       formerSecrets: before ? secretsOf(before) : [],
     };
   };
   operation.afterFailure(async () => {
     for (const [service, plan] of open) {
-      const summary = `looking what runs of ${service}`;
+      const summary = `describing ${service}`;
       const found = await scheduleLook('service.look', { service }, { ...LOOK, summary }, zone);
       const { generations, definition } = found;
       const isThere = generations.some(({ generation }) => generation === plan?.next.generation);
-      const about = plan && isThere ? besideOld(plan) : recorded[service];
-      const left = about && generations.length > 0 ? { ...about, generations } : null;
+      const details = plan && isThere ? detailsDuringRoll(plan) : recorded[service];
+      const left = details && generations.length > 0 ? { ...details, generations } : null;
       await note({ [service]: left && definition ? { ...left, definition } : left });
     }
   });
@@ -89,7 +89,7 @@ export function servicesKeeper(
     note,
     begin: async (plan) => {
       open.set(plan.service, plan);
-      await note({ [plan.service]: { ...besideOld(plan), generations: [...plan.old, plan.next] } });
+      await note({ [plan.service]: { ...detailsDuringRoll(plan), generations: [...plan.old, plan.next] } });
     },
     adjusts: async ({ service, spec, placement, placedAt }) => {
       open.set(service, undefined);
@@ -99,20 +99,20 @@ export function servicesKeeper(
     },
     settled: async (plan) => {
       open.delete(plan.service);
-      const settled = { ...aboutNext(plan), generations: [plan.next] };
+      const settled = { ...detailsOfNext(plan), generations: [plan.next] };
       await write({ [plan.service]: settled }, { revisedBy: { actor: actorName, reason } });
     },
   };
 }
 
-const aboutNext = ({ spec, next, definition, placement }: Settled): About => ({
+const detailsOfNext = ({ spec, next, definition, placement }: Settled): ServiceDetails => ({
   spec,
   placement,
   version: next.version,
   definition: { ...definition, publicNames: [...definition.publicNames] },
 });
 
-const withoutMore = ({
+const storedFields = ({
   spec,
   version,
   definition,

@@ -7,70 +7,70 @@ import { shrinkSteps, withdrawalSteps, type Going } from './steps.ts';
 import { drained, waiting, type ServiceWait } from './waits.ts';
 
 interface Retirement {
-  /** Whole generations, or the highest numbers of one. */
+  /** The instances to stop: whole generations, or the highest-numbered instances of one. */
   readonly going: readonly Generation[];
-  /** Announced instances beside them without which nothing is withdrawn. */
+  /** How many other instances must be registered before these are deregistered. */
   readonly keep: number;
   readonly drainSeconds: number;
-  /** How all instances were a moment ago. */
+  /** The last known state of all generations. */
   readonly found: FoundService['generations'];
-  /** Which of several moves it is. */
+  /** Number of the move, if the roll has several. */
   readonly move?: number | undefined;
 }
 
 /**
- * Withdraws instances, drains and stops them: each only once nothing can reach it any more.
+ * Deregisters instances, drains them, and stops them once no router can reach them.
  *
- * @returns routers that were not waited for to the end
+ * @returns the routers whose connections were still open at the drain timeout
  */
 export async function retire(
   operation: Operation,
-  patience: ServiceWait,
+  target: ServiceWait,
   { going, keep, drainSeconds, found, move }: Retirement,
 ): Promise<readonly string[]> {
-  const { service } = patience;
+  const { service } = target;
   const text = going.map((one) => instancesText(service, one)).join(', ');
   const cut = await operation.asStep(`withdraw and drain ${text}`, async () => {
-    await applyPlan(operation, withdrawalSteps(patience, foundOf(going, found), keep, move));
-    return drained(operation, patience, going, drainSeconds);
+    await applyPlan(operation, withdrawalSteps(target, statusOf(going, found), keep, move));
+    return drained(operation, target, going, drainSeconds);
   });
   await operation.asStep(`stop ${text}`, async () => {
-    await applyPlan(operation, shrinkSteps(patience, foundOf(going, found), move));
+    await applyPlan(operation, shrinkSteps(target, statusOf(going, found), move));
   });
   return cut;
 }
 
-/** Waits until instances that were to stop have ended. */
+/** Waits until stopped instances have terminated. */
 export async function ended(
   operation: Operation,
-  patience: ServiceWait,
+  target: ServiceWait,
   going: readonly Generation[],
 ): Promise<void> {
-  const { service } = patience;
+  const { service } = target;
   const waits = going.map((one) =>
     operation.waitFor(
       'service.stopped',
       { service, ...one },
-      waiting(patience, `${instancesText(service, one)} to end`),
+      waiting(target, `${instancesText(service, one)} to terminate`),
     ),
   );
   await Promise.all(waits);
 }
 
-/** How instances are once those have gone. */
+/** The state of the generations after the given instances have stopped. */
 export function without(
   found: FoundService['generations'],
   going: readonly Generation[],
 ): FoundService['generations'] {
-  const gone = new Map(foundOf(going, found).map((one) => [one.generation, one]));
+  const gone = new Map(statusOf(going, found).map((one) => [one.generation, one]));
   return found.map((one) => {
     const { count = 0, announced = 0, up = 0 } = gone.get(one.generation) ?? {};
     return { ...one, count: one.count - count, announced: one.announced - announced, up: one.up - up };
   });
 }
 
-/** How the instances are that shall go. Of a set of which some stay, those are taken for the ones that are not well. */
-const foundOf = (going: readonly Generation[], found: FoundService['generations']): Going[] =>
+/** The state of the instances to stop. If only part of a generation stops, its unhealthy instances are assumed to be in that part. */
+const statusOf = (going: readonly Generation[], found: FoundService['generations']): Going[] =>
   going.map((one) => {
     const {
       count = 0,

@@ -24,29 +24,29 @@ export interface RollResult {
   /** `web@6…10` */
   readonly instances: string;
   readonly stopped: string;
-  /** Routers whose connections were not waited for any longer; none usually. */
+  /** Routers whose connections were still open at the drain timeout. Usually empty. */
   readonly cut: readonly string[];
 }
 
 /**
- * Replaces the instances of a service: start new, withdraw old only once the new are known to every router, stop old
- * only once nothing can reach them any more. Until it is settled everything can be undone, in the same careful order:
- * old ones are started and announced again before new ones are withdrawn.
+ * Replaces the instances of a service. Old instances are deregistered only once every router knows the new ones, and
+ * stopped only once no router can reach them. A rollback is as careful: it starts and registers the old instances
+ * before it deregisters the new ones.
  */
 export async function rollService(
   operation: Operation,
   plan: RollPlan,
   found: FoundService,
-  keeper: ServicesKeeper,
+  recorder: ServicesKeeper,
 ): Promise<RollResult> {
   const { service, next, old } = plan;
   const cut = await operation.deciding(plan.onFailure, async () => {
-    const routers = await replace(operation, plan, found, keeper);
+    const routers = await replace(operation, plan, found, recorder);
     await soak(operation, plan);
-    await passGate(operation, plan);
+    await checkMetricGate(operation, plan);
     return routers;
   });
-  await settle(operation, plan, keeper);
+  await commit(operation, plan, recorder);
   return {
     service,
     version: next.version,
@@ -57,14 +57,14 @@ export async function rollService(
 }
 
 type Found = FoundService['generations'];
-const announcedOf = (found: Found): number => sumOf(found.map(({ announced: count }) => ({ count })));
+const registeredCount = (found: Found): number => sumOf(found.map(({ announced: count }) => ({ count })));
 
-/** All new ones and then no old ones; or some after others, where there is no room for both. */
+/** Starts all new instances and then stops the old ones, or alternates in moves if there is no room for both. */
 async function replace(
   operation: Operation,
   plan: RollPlan,
   found: FoundService,
-  keeper: ServicesKeeper,
+  recorder: ServicesKeeper,
 ): Promise<readonly string[]> {
   const { old, next, least, drainSeconds } = plan;
   const atOnce = [{ start: next.count }, ...(old.length === 0 ? [] : [{ stop: old }])];
@@ -72,7 +72,7 @@ async function replace(
   const cut: string[] = [];
   let { generations } = found;
   let from = 0;
-  const make = async (one: Move, at: number) => {
+  const runMove = async (one: Move, at: number) => {
     const move = plan.moves && at + 1;
     if ('start' in one) {
       generations = await start(operation, plan, generations, { from, to: one.start, move });
@@ -80,51 +80,51 @@ async function replace(
       return;
     }
     const staying = without(generations, one.stop);
-    // Of old ones that are ill none is waited for while they go in parts.
-    const keep = plan.moves ? Math.min(least, announcedOf(staying)) : least;
+    // When stopping in several moves, do not wait for old instances that are unhealthy.
+    const keep = plan.moves ? Math.min(least, registeredCount(staying)) : least;
     const retirement = { going: one.stop, keep, drainSeconds, found: generations, move };
     cut.push(...(await retire(operation, plan, retirement)));
     generations = staying;
   };
   const [first, ...others] = moves;
-  await inParallel(first ? make(first, 0) : Promise.resolve(), keeper.begin(plan));
-  for (const [at, one] of others.entries()) await make(one, at + 1);
+  await inParallel(first ? runMove(first, 0) : Promise.resolve(), recorder.begin(plan));
+  for (const [at, one] of others.entries()) await runMove(one, at + 1);
   return cut;
 }
 
 interface Growth {
-  /** How many there are after each batch. */
+  /** The total number of instances after each batch. */
   readonly batches: readonly number[];
   readonly health: HealthCheck;
-  /** What so many have to prove before others follow. */
+  /** An extra check after each batch, given the number of instances so far. */
   readonly prove?: (count: number) => Promise<void>;
 }
 
-/** Starts instances in batches, each of them well before the next batch. */
+/** Starts instances in batches. Each batch must be healthy before the next starts. */
 export async function grow(
   operation: Operation,
-  patience: ServiceWait,
+  target: ServiceWait,
   { generation, first }: Generation,
   { batches, health, prove }: Growth,
 ): Promise<void> {
-  const { service } = patience;
+  const { service } = target;
   for (const count of batches) {
     const batch = { service, generation, first, count };
     const text = instancesText(service, batch);
     await operation.waitFor(
       'service.grow',
       { ...batch, health },
-      { ...waiting(patience, `${text} to run and be healthy`), summary: `starting ${text}` },
+      { ...waiting(target, `${text} to run and be healthy`), summary: `starting ${text}` },
     );
     await prove?.(count);
   }
 }
 
-interface Part {
-  /** How many new ones there are before and after. */
+interface StartMove {
+  /** The number of new instances before and after the move. */
   readonly from: number;
   readonly to: number;
-  /** Which of several moves it is. */
+  /** Number of the move, if the roll has several. */
   readonly move: number | undefined;
 }
 
@@ -132,14 +132,14 @@ async function start(
   operation: Operation,
   plan: RollPlan,
   found: Found,
-  { from, to, move }: Part,
+  { from, to, move }: StartMove,
 ): Promise<Found> {
   const { service, next, shape } = plan;
   const more = { ...next, first: next.first + from, count: to - from };
   const text = instancesText(service, more);
   await operation.asStep(`start ${text}`, async () => {
-    // A new one may fall ill, and goes again with this part: none of them is counted on.
-    const kept = announcedOf(found.filter(({ generation }) => generation !== next.generation));
+    // Count only old instances: new ones may become unhealthy, and a rollback removes them.
+    const kept = registeredCount(found.filter(({ generation }) => generation !== next.generation));
     const steps = from === 0 ? generationSteps(plan, kept) : [growthStep(plan, more, kept, move)];
     await applyPlan(operation, steps);
     const batches = [...plan.batches.filter((count) => count > from && count < to), to];
@@ -152,7 +152,7 @@ async function start(
   return generations;
 }
 
-/** The new ones must hold out by themselves for a while; until then the way back is open. */
+/** Checks that the new instances stay healthy for the soak time. A rollback is still possible meanwhile. */
 async function soak(operation: Operation, plan: RollPlan): Promise<void> {
   const { service, next, shape, soakSeconds } = plan;
   if (soakSeconds === 0) return;
@@ -167,25 +167,22 @@ async function soak(operation: Operation, plan: RollPlan): Promise<void> {
   );
 }
 
-/** From here on there is no way back: what stopped is forgotten, what was made stays. */
-async function settle(operation: Operation, plan: RollPlan, keeper: ServicesKeeper): Promise<void> {
+/** The commit point: deletes the stopped generations and keeps the new one. */
+async function commit(operation: Operation, plan: RollPlan, recorder: ServicesKeeper): Promise<void> {
   const { zone, service, next, old, budget, moves } = plan;
   await operation.pastReturn(`${instancesText(service, next)} have taken over`, async () => {
     const stopped = old.map(({ generation }) => generation);
-    // Of what came in parts nothing is noted any more.
+    // After a roll in several moves, also clear the new generation's notes about those moves.
     const stays = moves ? { stays: next.generation } : {};
     const what = { service, stopped, minAvailable: budget.after, ...stays };
     const settled = operation.asStep(`settle ${service}`, () =>
-      operation.act('service.settle', what, `forgetting what was stopped of ${service}`, zone),
+      operation.act('service.settle', what, `deleting the stopped generations of ${service}`, zone),
     );
-    await inParallel(settled, keeper.settled(plan));
+    await inParallel(settled, recorder.settled(plan));
   });
 }
 
-/**
- * Lets the canary serve beside the old ones, once just that many are there, until somebody agrees to the others or its
- * time is over.
- */
+/** Once the canary's instances are up, lets them serve next to the old ones until the user decides or the pause ends. */
 async function tryCanary(operation: Operation, plan: RollPlan, count: number): Promise<void> {
   const { service, next, hash, canary } = plan;
   if (canary?.count !== count) return;
@@ -196,18 +193,18 @@ async function tryCanary(operation: Operation, plan: RollPlan, count: number): P
     await announced(operation, plan, first, count);
     const question = {
       id: `canary-${questionKey(hash)}`,
-      text: `${text} ${count === 1 ? 'serves' : 'serve'} beside the old ones. Go on with the others?`,
+      text: `${text} ${count === 1 ? 'is' : 'are'} serving next to the old instances. Continue the roll?`,
       choices: ['continue', 'roll-back'],
       default: pauseSeconds === undefined ? 'roll-back' : 'continue',
     };
     const choice = await operation.ask(question, pauseSeconds && pauseSeconds * 1_000);
-    if (choice !== 'continue') throw declined(`Nobody agreed to go on from ${text}`);
-    await passGate(operation, plan);
+    if (choice !== 'continue') throw declined(`The roll was not continued after the canary ${text}`);
+    await checkMetricGate(operation, plan);
   });
 }
 
-/** Asks Prometheus whether what the plan names is as it shall be. */
-async function passGate(operation: Operation, plan: RollPlan): Promise<void> {
+/** Waits until the plan's metric gate, a Prometheus query, is within its bounds. */
+async function checkMetricGate(operation: Operation, plan: RollPlan): Promise<void> {
   const { gate } = plan;
   if (gate === undefined) return;
   const what = `${gate.query} to be ${boundText(gate)}`;

@@ -1,3 +1,20 @@
+/**
+ * RollingServiceUpdate: brings one service to a new spec without dropping requests.
+ *
+ * A roll (`rollService`) replaces the instances:
+ *
+ * 1. Set the disruption budget and the placement. Undo: restore the previous ones.
+ * 2. Create the new generation and update the service definition. Undo: restore the definition, then drain and
+ *    delete the generation.
+ * 3. Start the new instances in batches, pause at the canary, and wait until every router knows them.
+ * 4. Deregister and drain the old instances. Undo: register them again.
+ * 5. Stop the old instances. Undo: start them again.
+ * 6. Wait for the soak time and the metric gate.
+ * 7. Commit point: delete the old generations and record the revision.
+ *
+ * If no instance has to be replaced, `adjustService` scales the running generation instead. `steps.ts` links each step
+ * that has an undo to its resource handler.
+ */
 import { ApplicationFailure } from '@temporalio/workflow';
 import type { FoundService } from '../../activities/service/describe.ts';
 import { operations } from '../../domain/operations.ts';
@@ -13,49 +30,49 @@ import { adjustService } from './adjust.ts';
 import { servicesKeeper, type Recorded, type ServicesKeeper } from './record.ts';
 import { rollService, type RollResult } from './roll.ts';
 
-/** Brings one service to a specification without a lost request: by new instances, or by more or fewer of the same. */
 export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
   runOperation(operations.RollingServiceUpdate, raw, async (operation, input) => {
     const { zone, bucket, service } = input;
     const what = `roll ${service} of ${zone}`;
     if (input.queued) await approve(operation, queuedChangeHash(zone, input), what);
     const named = { bucket, zone, services: [service] };
-    const [ground, found] = await inParallel(
-      operation.look('services.ground', named, `reading what ${zone} has`),
-      operation.look('service.look', { service }, `looking what runs of ${service}`, zone),
+    const [zoneState, found] = await inParallel(
+      operation.look('services.ground', named, `reading the services record of ${zone}`),
+      operation.look('service.look', { service }, `describing ${service}`, zone),
     );
     refuseAutoscalers(service, found);
-    const keeper = servicesKeeper(operation, input, ground.recorded);
-    await correctRecord(keeper, ground.recorded, { [service]: found });
+    const recorder = servicesKeeper(operation, input, zoneState.recorded);
+    await correctRecord(recorder, zoneState.recorded, { [service]: found });
     const running = withoutStatus(found);
-    const [runs, ...others] = running.generations;
-    const isSo = others.length === 0 && !input.restart && isSame(ground.recorded[service]?.spec, input.spec);
-    // The roll before it was taken back to just what this one wants.
-    if (input.queued && runs && isSo)
+    const [current, ...others] = running.generations;
+    const isUpToDate =
+      others.length === 0 && !input.restart && isSame(zoneState.recorded[service]?.spec, input.spec);
+    // The roll queued before this one was rolled back, to exactly the spec that this one asks for.
+    if (input.queued && current && isUpToDate)
       return {
         service,
-        version: runs.version,
-        instances: instancesText(service, runs),
+        version: current.version,
+        instances: instancesText(service, current),
         stopped: '',
         cut: [],
       };
     const plan = await planned(operation, 'RollingServiceUpdate', { ...input, running });
     await approve(operation, plan.hash, what);
     return isRoll(plan)
-      ? rollService(operation, plan, found, keeper)
-      : adjustService(operation, plan, found, keeper);
+      ? rollService(operation, plan, found, recorder)
+      : adjustService(operation, plan, found, recorder);
   });
 
-/** What runs, without how it is at this moment. */
+/** The service's generations and definition, without the health of its instances. */
 export const withoutStatus = ({ generations, definition, known = [] }: FoundService): Running => ({
   generations: generationsOf(generations),
   definition,
   known,
 });
 
-/** Plans are made from the record; where it is wrong, a plan from it is refused, and the next one is right. */
+/** Makes the record match what runs. A plan made from a wrong record is refused, and the next plan is then correct. */
 export async function correctRecord(
-  keeper: ServicesKeeper,
+  recorder: ServicesKeeper,
   recorded: Readonly<Record<string, RecordedService>>,
   running: Readonly<Record<string, FoundService>>,
 ): Promise<void> {
@@ -64,10 +81,10 @@ export async function correctRecord(
     const right = known && correctionOf(known, found);
     return right === undefined ? [] : [[service, right] as const];
   });
-  if (wrong.length > 0) await keeper.note(Object.fromEntries(wrong));
+  if (wrong.length > 0) await recorder.note(Object.fromEntries(wrong));
 }
 
-/** What the record of a service should say; `undefined` when it does, `null` for one that is no more. */
+/** The corrected entry: `undefined` if the record is right, `null` if the service no longer exists. */
 function correctionOf(recorded: RecordedService, found: FoundService): Recorded | null | undefined {
   const { definition } = found;
   const generations = generationsOf(found.generations);

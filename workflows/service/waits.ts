@@ -7,7 +7,7 @@ import type { Generation } from '../../domain/services/state/record.ts';
 import type { RollOptions } from '../../domain/services/plan/roll.ts';
 import type { Operation, WaitOptions } from '../runtime/operation.ts';
 
-/** Where and how patiently a service is waited for. */
+/** The service to wait for, and the timeouts. */
 export interface ServiceWait {
   readonly zone: string;
   readonly service: string;
@@ -22,77 +22,80 @@ export const waiting = ({ zone, options }: ServiceWait, what: string, extraMs = 
 });
 
 /**
- * Returns what is found of a service once discovery is not frozen. When all presence of a service is lost at once it is discovery that is broken
- * and not the service: routers keep what they have, and a roll changes nothing until somebody is heard again.
+ * Waits until discovery is not frozen for the service, and returns its state. If all its registrations vanish at once,
+ * the fault is assumed to be in discovery: routers keep their routes, and a roll pauses until an instance registers.
  */
-export const thawed = (operation: Operation, patience: ServiceWait): Promise<FoundService> =>
+export const thawed = (operation: Operation, target: ServiceWait): Promise<FoundService> =>
   operation.waitFor(
     'service.thawed',
-    { service: patience.service },
+    { service: target.service },
     {
-      ...waiting(patience, `presence of ${patience.service}: while all of it is lost nothing is changed`),
+      ...waiting(
+        target,
+        `an instance of ${target.service} to register: changes are paused while none is registered`,
+      ),
       giveUpMs: DAY,
-      summary: `looking whether presence of ${patience.service} is there`,
+      summary: `checking that ${target.service} has registered instances`,
     },
   );
 
-/** Waits for something of the routers; where all presence is lost it is asked again once that is there. */
-async function unfrozen<T extends { readonly frozenSince?: string | undefined }>(
+/** Runs a wait on the routers, and repeats it after discovery has recovered if it was frozen. */
+async function retryWhileFrozen<T extends { readonly frozenSince?: string | undefined }>(
   operation: Operation,
-  patience: ServiceWait,
+  target: ServiceWait,
   wait: () => Promise<T>,
 ): Promise<T> {
   for (;;) {
-    const seen = await wait();
-    if (seen.frozenSince === undefined) return seen;
-    await thawed(operation, patience);
+    const result = await wait();
+    if (result.frozenSince === undefined) return result;
+    await thawed(operation, target);
   }
 }
 
-/** Waits until so many are announced and known to every router. */
+/** Waits until `atLeast` of the instances are registered and known to every router. */
 export function announced(
   operation: Operation,
-  patience: ServiceWait,
+  target: ServiceWait,
   instances: Instances,
   atLeast: number,
 ): Promise<Announced> {
-  const what = `${instancesText(instances.service, instances)} to be announced and known to every router`;
+  const what = `${instancesText(instances.service, instances)} to be registered and known to every router`;
   const args = { ...instances, atLeast };
-  return unfrozen(operation, patience, () =>
-    operation.waitFor('service.announced', args, waiting(patience, what)),
+  return retryWhileFrozen(operation, target, () =>
+    operation.waitFor('service.announced', args, waiting(target, what)),
   );
 }
 
-/** Waits until every router knows the service as its definition says. */
-export function reached(operation: Operation, patience: ServiceWait): Promise<Routed> {
-  const { service } = patience;
-  const what = `every router to know how ${service} is reached`;
-  return unfrozen(operation, patience, () =>
-    operation.waitFor('service.reached', { service }, waiting(patience, what)),
+/** Waits until every router has loaded the service definition. */
+export function reached(operation: Operation, target: ServiceWait): Promise<Routed> {
+  const { service } = target;
+  const what = `every router to load the definition of ${service}`;
+  return retryWhileFrozen(operation, target, () =>
+    operation.waitFor('service.reached', { service }, waiting(target, what)),
   );
 }
 
 /**
- * Waits until no router's configuration has them, and then until no connection needs them, or the time for that is over.
+ * Waits until every router has dropped the instances, then until their connections close or `drainSeconds` pass.
  *
- * @returns routers that were not waited for to the end
+ * @returns the routers whose connections were still open at the drain timeout
  */
 export async function drained(
   operation: Operation,
-  patience: ServiceWait,
+  target: ServiceWait,
   going: readonly Generation[],
   drainSeconds: number,
 ): Promise<readonly string[]> {
-  const { service } = patience;
+  const { service } = target;
   const text = going.map((one) => instancesText(service, one)).join(', ');
-  const { cut } = await unfrozen(operation, patience, () =>
+  const { cut } = await retryWhileFrozen(operation, target, () =>
     operation.waitFor(
       'service.drained',
       { service, going: going.map(({ first, count }) => ({ first, count })), drainSeconds },
       {
         ...waiting(
-          patience,
-          `every router to let ${text} go, and connections to them to end within ${drainSeconds} s`,
+          target,
+          `every router to drop ${text}, and their connections to close within ${drainSeconds} s`,
           drainSeconds * 1_000,
         ),
         summary: `draining ${text} for ${drainSeconds} s at most`,

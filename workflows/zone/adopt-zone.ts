@@ -1,3 +1,12 @@
+/**
+ * AdoptZone: takes over a zone after Temporal's state was lost or restored.
+ *
+ * 1. Acquire the zone lock, which raises the fence's epoch, so that no earlier operation can change the zone.
+ * 2. If requested, delete resources that are tagged for the zone but are not in its manifest.
+ * 3. Restart the zone's watch and recreate its schedules.
+ *
+ * No step has an undo.
+ */
 import { operations } from '../../domain/operations.ts';
 import { LISTED_KINDS } from '../../domain/zone/operations/adopt.ts';
 import { approve } from '../runtime/approval.ts';
@@ -5,26 +14,22 @@ import { runOperation } from '../runtime/run-operation.ts';
 
 export interface AdoptZoneResult {
   readonly zone: string;
-  /** Of its fence: leases of a lower one are worth nothing. */
+  /** The new epoch of the zone's fence. Leases of earlier epochs are invalid. */
   readonly epoch: number;
   readonly watched: boolean;
-  /** Ids of schedules that were made again. */
+  /** Ids of the recreated schedules. */
   readonly schedules: readonly string[];
   readonly removed: number;
-  /** Ids of what was to be removed and is there still. */
+  /** Ids of resources that could not be deleted. */
   readonly left: readonly string[];
 }
 
-/**
- * Begins a new time for a zone: with the lease that it is given the epoch of the zone's fence has risen, so that nobody
- * from before changes anything. Then what lived in Temporal beside operations begins again.
- */
 export const adoptZone = (raw: unknown): Promise<AdoptZoneResult> =>
   runOperation(operations.AdoptZone, raw, async (operation, { zone, environment, remove }) => {
     const found = await operation.look(
       'zone.found',
       { zone, environment, remove },
-      `looking what there is of ${zone}`,
+      `reading the state of ${zone}`,
     );
     await approve(operation, found.hash, `adopt ${zone}`);
     const strays = remove ? found.strays.map(({ id }) => id) : [];
@@ -32,11 +37,15 @@ export const adoptZone = (raw: unknown): Promise<AdoptZoneResult> =>
     const left =
       strays.length === 0
         ? []
-        : await operation.act('sweep.remove', sweep, `removing what is in no manifest of ${zone}`);
+        : await operation.act(
+            'sweep.remove',
+            sweep,
+            `deleting resources that are not in the manifest of ${zone}`,
+          );
     const revived = await operation.act(
       'zone.revive',
       { zone, environment },
-      `beginning the watch and the schedules of ${zone} again`,
+      `restarting the watch and the schedules of ${zone}`,
     );
     return {
       zone,

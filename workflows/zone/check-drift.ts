@@ -1,3 +1,10 @@
+/**
+ * CheckDrift: compares a zone with its manifest. It changes nothing, but holds the zone lock, because another
+ * operation's unfinished work would show up as drift.
+ *
+ * 1. Compare each resource in the manifest with its actual state.
+ * 2. List resources that are tagged for the zone but are not in the manifest.
+ */
 import { ApplicationFailure } from '@temporalio/workflow';
 import type { DriftPage } from '../../activities/zone/drift-queries.ts';
 import { cut } from '../../domain/text/truncate.ts';
@@ -7,10 +14,9 @@ import { isSchedule, isWatch } from '../../domain/operations/row.ts';
 import { driftText, type Difference, type Drift } from '../../domain/zone/operations/drift.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
-/** As many as a result may carry. */
-const SHOWN = 25;
+/** Limit on the differences listed in the result, to keep the payload small. */
+const MAX_LISTED = 25;
 
-/** Compares a zone with its manifest, and changes nothing. It has the zone for itself: what is half made would differ. */
 export const checkDrift = (raw: unknown): Promise<Drift> =>
   runOperation(operations.CheckDrift, raw, async (operation, { zone, environment, actor }) => {
     const all: Difference[] = [];
@@ -19,7 +25,7 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
       const page: DriftPage = await operation.look(
         'parts.drift',
         { zone, from },
-        `comparing parts from ${from + 1} on`,
+        `comparing resources, starting at number ${from + 1}`,
       );
       all.push(...page.differences);
       compared += page.compared;
@@ -28,12 +34,12 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
     const { strays } = await operation.look(
       'zone.found',
       { zone, environment, remove: false },
-      'looking what bears its tags',
+      'listing the resources tagged for the zone',
     );
     for (const { kind, id, step } of strays)
-      all.push({ change: 'stray', kind, id, step, how: ['it is in no manifest'] });
-    const drift = { zone, compared, differing: all.length, differences: all.slice(0, SHOWN) };
+      all.push({ change: 'stray', kind, id, step, how: ['not in the manifest'] });
+    const drift = { zone, compared, differing: all.length, differences: all.slice(0, MAX_LISTED) };
     if (all.length === 0 || !(isSchedule(actor) || isWatch(actor))) return drift;
-    // Nobody waits for its result, and people are told of what fails.
+    // No user reads the result of an automatic run. Failing triggers a notification.
     throw ApplicationFailure.nonRetryable(cut(driftText(drift), 2_000), 'GateFailed' satisfies FailureType);
   });

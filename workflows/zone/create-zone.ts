@@ -1,3 +1,15 @@
+/**
+ * CreateZone: creates a zone from its plan. Nothing changes before the plan is approved.
+ *
+ * 1. Check the AWS account and write access to the zone store.
+ * 2. Create the manifest, which then records every step. Undo: mark the zone destroyed.
+ * 3. Create everything that needs no machine: network, roles, CAs, DNS. Undo: delete them in reverse order.
+ * 4. Wait until the zone's domain is delegated.
+ * 5. Launch the machines and create what depends on them. Undo: delete them in reverse order.
+ * 6. Run the health checks, apply the initial resources, and mark the zone active.
+ * 7. With `selfReplace`, commit point: start the zone watch.
+ * 8. In a large zone, join the remaining workers in waves. A failure undoes only the current wave.
+ */
 import { ApplicationFailure, patched } from '@temporalio/workflow';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
@@ -23,14 +35,14 @@ export interface CreateZoneResult {
   readonly manifestKey: string;
   /** Elastic IPs of the borders. */
   readonly borders: readonly string[];
-  /** What a pod answered at the end: the proof. */
+  /** The response of the test pod in the final health check. */
   readonly answered: { readonly pod: string; readonly node: string; readonly address: string };
 }
 
 type Input = InputOf<'CreateZone'>;
 
-/** A zone that is active, and how far the workers are that join it then. */
-interface Active {
+/** State carried across continue-as-new once the zone is active and the remaining workers are joining. */
+interface Checkpoint {
   readonly result: CreateZoneResult;
   readonly hash: string;
   readonly waves: number;
@@ -38,11 +50,10 @@ interface Active {
   readonly uses: Readonly<Record<string, PartRef>>;
 }
 
-/** Creates a zone from its plan. Nothing changes before the plan is approved; the manifest grows with the work. */
 export const createZone = (raw: unknown): Promise<CreateZoneResult> =>
   runOperation(operations.CreateZone, raw, async (operation, input) => {
-    const left = operation.left as { readonly active?: Active } | undefined;
-    const active = left?.active ?? (await makeActive(operation, input));
+    const left = operation.left as { readonly active?: Checkpoint } | undefined;
+    const active = left?.active ?? (await createActiveZone(operation, input));
     const { result, hash, waves, done, uses } = active;
     const place = { zone: result.zone, bucket: input.facts.bucket };
     for (let at = done; at < waves; at++) {
@@ -57,28 +68,28 @@ export const createZone = (raw: unknown): Promise<CreateZoneResult> =>
     return result;
   });
 
-async function makeActive(operation: Operation, input: Input): Promise<Active> {
+async function createActiveZone(operation: Operation, input: Input): Promise<Checkpoint> {
   const plan: ZonePlan & { readonly later?: Later } = hasWaves(input.spec)
     ? await outlined(operation, 'CreateZone', input)
     : await planned(operation, 'CreateZone', input);
   const { zone, domain, hash, later = { waves: 0, needs: [] } } = plan;
-  // Nobody is asked to approve what cannot be.
+  // Check first, so that the user is not asked to approve a plan that cannot run.
   await refuseOtherAccount(operation, plan);
-  if (patched(WRITES_FIRST)) await mustBeWritable(operation, plan);
+  if (patched(CHECKS_WRITE_ACCESS)) await mustBeWritable(operation, plan);
   await approve(operation, hash, `create zone ${domain}`);
   const manifest = manifestWriter(operation, input);
   await manifest.open();
   const { ground, machines } = stages(plan.steps);
-  const below = await applyPlan(operation, ground, { ledger: manifest, inRuns: true });
-  await delegated(operation, plan, below);
-  const refs = await applyPlan(operation, machines, { refs: below, ledger: manifest, inRuns: true });
-  const answered = await deepHealth(operation, plan, refs);
+  const baseRefs = await applyPlan(operation, ground, { ledger: manifest, inRuns: true });
+  await waitForDelegation(operation, plan, baseRefs);
+  const refs = await applyPlan(operation, machines, { refs: baseRefs, ledger: manifest, inRuns: true });
+  const answered = await checkZoneHealth(operation, plan, refs);
   await manifest.close('active');
   const { selfReplace } = input.spec;
   if (selfReplace !== undefined) {
     const watched = { zone, selfReplace, approvedBy: input.actor };
     await operation.pastReturn(`${zone} is active`, () =>
-      operation.mustAct('zone.watched', watched, 'beginning its watch'),
+      operation.mustAct('zone.watched', watched, 'starting the zone watch'),
     );
   }
   const borders = publicAddresses(plan, refs);
@@ -87,12 +98,12 @@ async function makeActive(operation: Operation, input: Input): Promise<Active> {
   return { result, hash, waves: later.waves, done: 0, uses };
 }
 
-/** Creations that began before learn it when they begin the manifest. */
-const WRITES_FIRST = 'create-looks-whether-it-may-write';
+/** Patch id. Older runs skip this check and fail later, at the first manifest write. */
+const CHECKS_WRITE_ACCESS = 'create-looks-whether-it-may-write';
 
 const mustBeWritable = async (operation: Operation, { bucket, zone }: ZonePlan): Promise<void> => {
   const name = { bucket, key: manifestKey(zone) };
-  const summary = `looking whether "${name.key}" can be written`;
+  const summary = `checking write access to "${name.key}"`;
   await operation.asStep(
     'checks/manifest',
     () => operation.look('manifest.writable', name, summary),
@@ -100,9 +111,9 @@ const mustBeWritable = async (operation: Operation, { bucket, zone }: ZonePlan):
   );
 };
 
-/** Credentials that moved to another account since the plan was made would build the zone there. */
+/** If the credentials have changed since planning, the zone would be created in the wrong account. */
 async function refuseOtherAccount(operation: Operation, plan: ZonePlan): Promise<void> {
-  const summary = 'looking whose account this is';
+  const summary = 'checking the AWS account';
   const { accountId } = await operation.asStep(
     'checks/account',
     () => operation.look('account.identity', {}, summary),
@@ -110,14 +121,14 @@ async function refuseOtherAccount(operation: Operation, plan: ZonePlan): Promise
   );
   if (accountId === plan.accountId) return;
   throw ApplicationFailure.nonRetryable(
-    `Cannot create zone ${plan.domain}: it is planned for account ${plan.accountId}, the worker's credentials are of ${accountId}`,
+    `Cannot create zone ${plan.domain}: it is planned for account ${plan.accountId}, but the worker's credentials belong to ${accountId}`,
     'CloudRefused',
   );
 }
 
 /**
- * The zone's name must resolve before anything boots in it, so machines and what needs them come second. Which those
- * are follows from the plan.
+ * Splits the plan in two. The zone's domain must resolve before any machine boots, so instances and all steps that
+ * depend on them come second.
  */
 export function stages(steps: readonly PlannedStep[]): { ground: PlannedStep[]; machines: PlannedStep[] } {
   const late = new Set<string>(steps.filter(({ kind }) => kind === 'instance').map(({ step }) => step));
@@ -137,8 +148,8 @@ const publicAddresses = ({ gates }: ZonePlan, refs: Refs): string[] =>
     .flatMap((gate) => (gate.gate === 'health' ? Object.values(gate.publicNames) : []))
     .map((step) => mustRef(refs, step, 'publicIp'));
 
-/** Waits until the world finds the zone's name servers; days, if a person has to add the records. */
-async function delegated(operation: Operation, plan: ZonePlan, refs: Refs): Promise<void> {
+/** Waits until public DNS returns the zone's name servers. That can take days if the records are added by hand. */
+async function waitForDelegation(operation: Operation, plan: ZonePlan, refs: Refs): Promise<void> {
   for (const gate of plan.gates.filter((one): one is DelegationGate => one.gate === 'delegation')) {
     const nameServers = mustRef(refs, gate.nameServersOf, 'nameServers');
     await operation.waitFor(
@@ -147,7 +158,7 @@ async function delegated(operation: Operation, plan: ZonePlan, refs: Refs): Prom
       {
         ...(gate.byHand
           ? {
-              what: `whoever keeps the records of ${gate.parent} to add these of ${gate.domain}`,
+              what: `the DNS administrator of ${gate.parent} to add these records for ${gate.domain}`,
               toAdd: [delegationRecord(gate.domain, nameServers)],
             }
           : { what: `${gate.parent} to delegate ${gate.domain}` }),
@@ -158,8 +169,8 @@ async function delegated(operation: Operation, plan: ZonePlan, refs: Refs): Prom
   }
 }
 
-/** Real requests, from inside the zone: etcd, API server, controllers, nodes, the router, and a pod that answers and finds names. */
-async function deepHealth(operation: Operation, plan: ZonePlan, refs: Refs) {
+/** Checks with real requests from inside the zone: etcd, API server, controllers, nodes, router, a test pod and its DNS. */
+async function checkZoneHealth(operation: Operation, plan: ZonePlan, refs: Refs) {
   const { zone, hash, gates } = plan;
   const gate = gates.find((one): one is HealthGate => one.gate === 'health');
   const members = gate?.etcdEndpoints.length ?? 1;
@@ -169,7 +180,7 @@ async function deepHealth(operation: Operation, plan: ZonePlan, refs: Refs) {
   });
   const until = (what: string) => ({ what, zone });
   await operation.together(
-    () => operation.waitFor('etcd.health', { members }, until('etcd to take and give back a value')),
+    () => operation.waitFor('etcd.health', { members }, until('etcd to pass a write and read check')),
     () => operation.waitFor('apiserver.ready', {}, until('the API server to be ready')),
     () => operation.waitFor('components.ready', {}, until('controller-manager and scheduler')),
     () => operation.waitFor('discovery.loaded', { revision: 0 }, until('the router to answer')),
@@ -177,16 +188,16 @@ async function deepHealth(operation: Operation, plan: ZonePlan, refs: Refs) {
       (node) => () => operation.waitFor('node.ready', node, until(`node ${node.node} to be ready`)),
     ),
   );
-  // First, so that a pod answers under the zone's own network policies.
+  // Before the test pod, so that it runs under the zone's own network policies.
   await applyInitialResources(operation, plan);
   const names = Object.keys(gate?.publicNames ?? {});
   const probe = { name: `health-${hash.slice(0, 8)}`, names };
   const answered = await operation.waitFor('pod.answers', probe, { what: 'a pod to answer', zone });
-  await operation.act('pod.remove', { name: probe.name }, 'removing the pod that answered', zone);
+  await operation.act('pod.remove', { name: probe.name }, 'deleting the test pod', zone);
   return answered;
 }
 
-/** Applies what a zone begins with, in the order of its file, and waits until each part of it is ready. */
+/** Applies the zone file's initial resources in order, and waits until each is ready. */
 async function applyInitialResources(operation: Operation, plan: ZonePlan): Promise<void> {
   const { zone, bucket, resources = [] } = plan;
   for (const { name, digest, stages } of resources) {
@@ -198,9 +209,9 @@ async function applyInitialResources(operation: Operation, plan: ZonePlan): Prom
         if (awaited > 0) await operation.waitFor('resources.ready', ref, until);
       }
     };
-    // For a border of 0.2.0, and in the histories of that release: the objects travel in payloads.
+    // For a border of 0.2.0, and for histories of that release: the objects are passed in payloads.
     const inline = async () => {
-      const objects = await applied(operation, { zone, bucket, name, digest });
+      const objects = await applyInline(operation, { zone, bucket, name, digest });
       if (objects.length > 0) await operation.waitFor('objects.ready', { objects }, until);
     };
     const body = stages === undefined ? inline : () => byReference(stages);
@@ -208,8 +219,8 @@ async function applyInitialResources(operation: Operation, plan: ZonePlan): Prom
   }
 }
 
-/** Returns what takes a while to be ready. */
-async function applied(
+/** Applies the objects page by page. Returns those whose readiness has to be waited for. */
+async function applyInline(
   operation: Operation,
   { zone, bucket, name, digest }: { zone: string; bucket: string; name: string; digest: string },
 ): Promise<ObjectRef[]> {

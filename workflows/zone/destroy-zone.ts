@@ -1,3 +1,11 @@
+/**
+ * DestroyZone: destroys a zone, using only its manifest.
+ *
+ * 1. Mark the zone as destroying. Undo: restore its state, as long as nothing has been deleted.
+ * 2. Have the cluster delete the load balancers and volumes that its controllers created. No undo.
+ * 3. Delete the manifest's resources in reverse dependency order. No undo.
+ * 4. Verify that no resource tagged for the zone remains, and mark the zone destroyed.
+ */
 import { isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
@@ -18,16 +26,15 @@ import { sweep, unwind } from '../runtime/undo.ts';
 export interface DestroyZoneResult {
   readonly zone: string;
   readonly removed: number;
-  /** What its cluster has made and did not delete: it stays in the account. */
+  /** Resources that the cluster created and did not delete. They remain in the AWS account. */
   readonly left?: string;
 }
 
-/** Parts undone at the same time, at most; keeps payloads small for a zone of any size. */
+/** Limit on the resources deleted concurrently, to keep payloads small in a zone of any size. */
 const BATCH = 20;
 
 type Found = LookResult<'manifest.summary'> & { readonly left?: string };
 
-/** Destroys a zone from its manifest alone, in the reverse order of its plan, and proves that nothing is left. */
 export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
   runOperation(operations.DestroyZone, raw, async (operation, { zone, bucket }) => {
     const name = { bucket, key: manifestKey(zone) };
@@ -35,14 +42,18 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
     const found = (operation.left as Found | undefined) ?? (await begin(operation, change));
     for (;;) {
       const wanted = { ...name, limit: BATCH };
-      const next = await operation.look('manifest.nextToGo', wanted, 'reading what is left');
+      const next = await operation.look('manifest.nextToGo', wanted, 'reading the next resources to delete');
       if (next.length === 0) break;
-      await unmake(operation, found, next);
+      await deleteResources(operation, found, next);
       const prefixes = machineFolders(zone, next);
       if (prefixes.length > 0)
-        await operation.act('store.purge', { zone, prefixes }, 'deleting what its machines wrote');
+        await operation.act(
+          'store.purge',
+          { zone, prefixes },
+          "deleting the machines' files from the zone store",
+        );
       const steps = next.map(({ step }) => step);
-      const summary = `writing the manifest (${steps.length} parts less)`;
+      const summary = `writing the manifest (${steps.length} removed)`;
       await operation.act('manifest.forget', { ...change(), steps }, summary);
       sumUp(operation, `the destruction of ${found.domain} has begun`);
       await goOn(operation, found);
@@ -59,7 +70,7 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
     return { zone, removed: found.parts, ...(found.left === undefined ? {} : { left: found.left }) };
   });
 
-/** Has the destruction approved, and takes the zone over for it. */
+/** Gets the approval, marks the zone as destroying, and deletes the resources that the cluster created. */
 async function begin(
   operation: Operation,
   change: () => Omit<ActInput<'manifest.hold'>, 'state'>,
@@ -67,28 +78,35 @@ async function begin(
   const { bucket, key } = change();
   const found = await operation.look('manifest.summary', { bucket, key }, 'reading the manifest');
   await approve(operation, found.destroyHash, `destroy zone ${found.domain}`);
-  // No abort interrupts it: only what is known to be written is written back.
-  await operation.mustAct('manifest.hold', { ...change(), state: 'destroying' }, 'taking the zone over');
+  // Not cancellable, so that the undo below is registered exactly when this write has happened.
+  await operation.mustAct(
+    'manifest.hold',
+    { ...change(), state: 'destroying' },
+    'marking the zone as destroying',
+  );
   operation.afterFailure(async () => {
     if (operation.hasKept) return;
     const before = { ...change(), made: [], state: found.state };
-    await operation.mustAct('manifest.note', before, `writing that the zone is ${found.state} as before`);
+    await operation.mustAct('manifest.note', before, `marking the zone as ${found.state} again`);
   });
-  const left = await release(operation, found);
+  const left = await deleteClusterResources(operation, found);
   return { ...found, ...(left === undefined ? {} : { left }) };
 }
 
 /**
- * What its cluster has made goes first: once its machines are gone, nobody knows of it any more.
+ * Has the cluster delete its own AWS resources. This comes first, because only the cluster knows about them.
  *
- * @returns what stays in the account, as a person reads it; nothing where all is gone
+ * @returns a description of what remains in the account, if anything does
  */
-async function release(operation: Operation, { zone, domain }: Found): Promise<string | undefined> {
-  // Machines that are gone have no say in their destruction.
+async function deleteClusterResources(
+  operation: Operation,
+  { zone, domain }: Found,
+): Promise<string | undefined> {
+  // A cluster that does not respond does not block the destruction.
   const { volumes = 0, loadBalancers = 0, kept } = (await clusterMadeBy(zone)) ?? {};
   if (volumes + loadBalancers === 0) return undefined;
   await operation.gate();
-  begins(operation, domain);
+  commitDestruction(operation, domain);
   const what = `the cluster of ${zone} to delete its load balancers and volumes`;
   for (let round = 1; ; round++) {
     try {
@@ -98,36 +116,36 @@ async function release(operation: Operation, { zone, domain }: Found): Promise<s
       const isOver = isCancellation(error) || failureType(error) === 'Fenced';
       if (!(error instanceof TemporalFailure) || isOver) throw error;
       const because = reasonOf(error);
-      if ((await mayStay(operation, round, because)) === 'leave')
+      if ((await askWhetherToLeave(operation, round, because)) === 'leave')
         return [kept, because].filter(Boolean).join('; ');
     }
   }
 }
 
-/** One dead machine, or a controller that does not run, keeps no zone from being destroyed. */
-async function mayStay(operation: Operation, round: number, because: string): Promise<string> {
+/** Lets the user leave the resources behind, so that a dead machine or controller cannot block the destruction. */
+async function askWhetherToLeave(operation: Operation, round: number, because: string): Promise<string> {
   if (operation.onFailure !== 'ask') return 'leave';
   const question = {
     id: `released-${round}`,
-    text: `${because}. Wait on, or leave it in the account?`,
+    text: `${because}. Keep waiting, or leave the resources in the account?`,
     choices: ['wait', 'leave'],
     default: 'leave',
   };
   return operation.ask(question, Math.min(operation.input.questionDeadlineMs, HOUR));
 }
 
-const begins = (operation: Operation, domain: string): void => {
+const commitDestruction = (operation: Operation, domain: string): void => {
   if (!operation.hasKept) operation.keep(`the destruction of ${domain} has begun`);
 };
 
-async function unmake(
+async function deleteResources(
   operation: Operation,
   { zone, domain }: Found,
   steps: readonly DestroyStep[],
 ): Promise<void> {
   const entries = steps.map((part) => undoOfPart(part, 0, zone));
   await operation.gate();
-  begins(operation, domain);
+  commitDestruction(operation, domain);
   const stuck = await unwind(entries, operation);
   if (stuck.length > 0) throw failLeftover(operation, stuck, []);
 }

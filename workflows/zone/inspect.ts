@@ -1,6 +1,6 @@
 /**
- * What only a worker inside a zone can see, for a person who asks. No operations: they change nothing, so they wait for
- * nobody and leave no record.
+ * Read-only workflows through which clients see what only a Temporal worker can, mostly the one inside a zone. They are
+ * not operations: they take no lock, leave no record and have nothing to undo.
  */
 import { z } from 'zod';
 import { routingProblems } from '../../domain/discovery/routers.ts';
@@ -22,47 +22,50 @@ const zoneInput = z.strictObject({ zone: z.string().min(1) });
 
 const serviceInput = zoneInput.extend({ service: z.string().min(1) });
 
-const briefly = (summary: string, moreMs = 0) => ({
+const shortTimeouts = (summary: string, moreMs = 0) => ({
   startToCloseTimeout: 10_000 + moreMs,
   scheduleToCloseTimeout: 15_000 + moreMs,
   summary,
 });
 
-/** What a node carries, for a person who plans its removal. */
+/** Describes a node and its pods, for the plan of its removal. */
 export async function lookAtNode(raw: unknown) {
   const { zone, ...node } = parse(nodeInput, raw, 'the input of LookAtNode');
-  return scheduleLook('node.look', node, briefly(`looking at ${node.node}`), zone);
+  return scheduleLook('node.look', node, shortTimeouts(`describing ${node.node}`), zone);
 }
 
 const lostInput = zoneInput.extend({ environment: z.string().min(1) });
 
-/** What bears the tags of a zone, for a person who plans to wipe it. */
+/** Lists the resources tagged for a zone, for the plan of a wipe. */
 export async function lookAtLostZone(raw: unknown) {
   const lost = parse(lostInput, raw, 'the input of LookAtLostZone');
-  return scheduleLook('zone.lost', lost, { ...LOOK, summary: `looking what bears the tags of ${lost.zone}` });
+  return scheduleLook('zone.lost', lost, {
+    ...LOOK,
+    summary: `listing the resources tagged for ${lost.zone}`,
+  });
 }
 
 const foundInput = lostInput.extend({ remove: z.boolean() });
 
-/** What is known of a zone beside Temporal, for a person who plans to adopt it. */
+/** Reads a zone's state outside Temporal, for the plan of an adoption. */
 export async function lookAtFoundZone(raw: unknown) {
   const found = parse(foundInput, raw, 'the input of LookAtFoundZone');
-  return scheduleLook('zone.found', found, { ...LOOK, summary: `looking what there is of ${found.zone}` });
+  return scheduleLook('zone.found', found, { ...LOOK, summary: `reading the state of ${found.zone}` });
 }
 
-/** Who is routed where, how far routers are, and what was skipped. */
+/** Describes the routed instances, the revision that each router has loaded, and the skipped entries. */
 export async function lookAtDiscovery(raw: unknown) {
   const { zone } = parse(zoneInput, raw, 'the input of LookAtDiscovery');
-  return scheduleLook('discovery.look', {}, briefly('looking at what is routed'), zone);
+  return scheduleLook('discovery.look', {}, shortTimeouts('describing service discovery'), zone);
 }
 
-/** How each instance of a service is. */
+/** Describes each instance of a service. */
 export async function lookAtService(raw: unknown) {
   const { zone, service } = parse(serviceInput, raw, 'the input of LookAtService');
-  return scheduleLook('service.instances', { service }, briefly(`looking at ${service}`), zone);
+  return scheduleLook('service.instances', { service }, shortTimeouts(`describing ${service}`), zone);
 }
 
-/** How the cluster of a zone is. */
+/** Describes the state of a zone's cluster. */
 export const lookAtZone = async (raw: unknown): Promise<ClusterState> =>
   clusterOf(parse(zoneInput, raw, 'the input of LookAtZone').zone);
 
@@ -71,71 +74,69 @@ const healthInput = zoneInput.extend({
   directors: z.array(z.strictObject({ machine: z.string(), instanceId: z.string(), privateIp: z.ipv4() })),
 });
 
-/** How each layer of a zone is, as its watch sees it. */
+/** Runs the zone watch's health checks once. */
 export async function lookAtHealth(raw: unknown) {
   const { zone, directors, machines } = parse(healthInput, raw, 'the input of LookAtHealth');
   return scheduleLook(
     'cluster.watch',
     { directors, limitMs: 0 },
-    briefly(`looking at the health of ${zone}`, machines * MS_A_MACHINE),
+    shortTimeouts(`checking the health of ${zone}`, machines * MS_A_MACHINE),
     zone,
   );
 }
 
-/** What controllers of its cluster have made in the account, for a person who plans to do without the zone. */
+/** Lists the AWS resources that the cluster's controllers created, for a plan that destroys the zone. */
 export async function lookAtClusterMade(raw: unknown): Promise<ClusterMade> {
   const { zone } = parse(zoneInput, raw, 'the input of LookAtClusterMade');
-  return scheduleLook('cluster.made', {}, briefly(`looking what ${zone} has in the account`), zone);
+  return scheduleLook(
+    'cluster.made',
+    {},
+    shortTimeouts(`listing the AWS resources created by the cluster of ${zone}`),
+    zone,
+  );
 }
 
-/**
- * What the creation of a zone waited for, asked once. What is not as it should be says so, and keeps nothing else from being
- * looked at.
- */
+/** Runs the health checks of zone creation once. A failed check is reported as a problem and does not stop the others. */
 export async function clusterOf(zone: string, wanted: Wanted = {}): Promise<ClusterState> {
-  const once = <N extends LookName>(name: N, what: string, input: Wanted = {}) =>
-    orReason(
-      what,
-      scheduleLook(name, input as LookInput<N>, { ...briefly(`looking at ${what}`), ...ONCE }, zone),
-    );
+  const once = (what: string) => ({ ...shortTimeouts(`checking ${what}`), ...ONCE });
   const [etcd, api, routing] = await Promise.all([
-    once('etcd.answers', 'etcd'),
-    once('apiserver.ready', 'the API server'),
-    once('discovery.look', 'routing', { onlyIll: true }),
+    orReason('etcd', scheduleLook('etcd.answers', {}, once('etcd'), zone)),
+    orReason('the API server', scheduleLook('apiserver.ready', {}, once('the API server'), zone)),
+    orReason('routing', scheduleLook('discovery.look', { onlyIll: true }, once('routing'), zone)),
   ]);
   const problems = [etcd, api, routing].flatMap(({ reason }) => reason ?? []);
   if (routing.found !== undefined) problems.push(...routingProblems(routing.found));
-  // Without an API server they would only say the same once more.
+  // Without the API server, the remaining checks would only repeat its error.
   if (api.found === undefined) return { nodesUnseen: api.reason ?? '', problems };
   const [components, nodes] = await Promise.all([
-    once('components.ready', 'the control plane'),
-    once('nodes.look', 'the nodes', wanted),
+    orReason('the control plane', scheduleLook('components.ready', {}, once('the control plane'), zone)),
+    orReason('the nodes', scheduleLook('nodes.look', wanted, once('the nodes'), zone)),
   ]);
   problems.push(...[components, nodes].flatMap(({ reason }) => reason ?? []));
   const seen = nodes.found === undefined ? { nodesUnseen: nodes.reason ?? '' } : { nodes: nodes.found };
   return { ...seen, problems };
 }
 
-/** Why some of these objects are not ready, asked once; nothing where all are. */
+/** Checks once whether the objects are ready. Returns the problems, if any. */
 export async function objectProblems(zone: string, objects: readonly ObjectRef[]): Promise<string[]> {
   if (objects.length === 0) return [];
   const what = 'initial resources';
-  const look = scheduleLook(
+  const check = scheduleLook(
     'objects.ready',
     { objects },
-    { ...briefly(`looking at ${what}`), ...ONCE },
+    { ...shortTimeouts(`checking ${what}`), ...ONCE },
     zone,
   );
-  const { reason } = await orReason(what, look);
+  const { reason } = await orReason(what, check);
   return reason === undefined ? [] : [reason];
 }
 
-/** A person waits for the answer, and can ask again. */
+/** No retries: a user is waiting for the result, and can run the command again. */
 const ONCE = { startToCloseTimeout: '5 seconds', retry: { maximumAttempts: 1 } } as const;
 
-/** What was found, or why nothing was. What took too long does not say itself what it was. */
-const orReason = <T>(what: string, look: Promise<T>): Promise<{ found?: T; reason?: string }> =>
-  look.then(
+/** The result of a check, or why it failed. A timeout does not name the check, so the name is prefixed. */
+const orReason = <T>(what: string, check: Promise<T>): Promise<{ found?: T; reason?: string }> =>
+  check.then(
     (found) => ({ found }),
     (error: unknown) => {
       const reason = reasonOf(error);

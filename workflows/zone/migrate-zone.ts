@@ -1,5 +1,6 @@
 /**
- * Brings a zone of an earlier release forward. Each step stays once it is done, and running the operation again finishes the rest.
+ * MigrateZone: updates a zone that an earlier release created. Finished steps are kept, and running the operation again
+ * completes the rest.
  *
  * 1. Create the missing certificate authorities. Undone if that fails.
  * 2. Rewrite the zone's schedules.

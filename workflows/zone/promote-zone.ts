@@ -1,3 +1,12 @@
+/**
+ * PromoteZone: points an environment's DNS records at a zone.
+ *
+ * 1. Record that a promotion is in progress, which protects both zones. Undo: restore the environment's record.
+ * 2. Create Route 53 health checks, if the plan has any. Undo: delete them.
+ * 3. Change the DNS records. Undo: point them back.
+ * 4. Wait until cached answers have expired. Both zones receive traffic meanwhile.
+ * 5. Record the new target.
+ */
 import { MINUTE } from '../../domain/durations.ts';
 import type { EnvironmentRecord } from '../../domain/environment.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
@@ -18,17 +27,13 @@ import { zoneParts } from '../manifest/manifest.ts';
 
 export interface PromoteZoneResult {
   readonly zone: string;
-  /** Where the names led before, and where they lead now; absent where that is no zone. */
+  /** The zones that the DNS records pointed at before and point at now. Absent if that is not a zone. */
   readonly from?: string;
   readonly to?: string;
-  /** Percent of those who come that are led there; all without it. */
+  /** Percentage of DNS traffic sent to the zone (default: all). */
   readonly share?: number;
 }
 
-/**
- * Leads the names of an environment to a zone. Until the last resolver may have forgotten the old answer, both zones are
- * asked and an abort goes back to the old one.
- */
 export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
   runOperation(operations.PromoteZone, raw, async (operation, input) => {
     const plan = await planned(operation, 'PromoteZone', input);
@@ -42,19 +47,19 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
     });
     const before = ledTo(environment, plan.before);
     const begun = noteOf({ ...before, promotion: { zone, operation: operation.id } });
-    // No abort interrupts it: only what is known to be written is written back.
-    await operation.mustAct('environment.note', begun, 'writing that the names are being moved');
+    // Not cancellable, so that the undo below is registered exactly when this write has happened.
+    await operation.mustAct('environment.note', begun, 'recording the start of the promotion');
     operation.afterFailure(async ({ kept, stuck }) => {
-      // Where nobody can say where they lead, both zones stay protected.
+      // If the DNS records were not restored, both zones stay protected.
       if (kept || stuck.length > 0) return;
-      const summary = 'writing that the names lead where they led';
+      const summary = 'recording the rollback of the promotion';
       await operation.mustAct('environment.note', noteOf(before), summary);
     });
-    const refs = checks.length === 0 ? new Map() : await lookAfter(operation, input, checks);
+    const refs = checks.length === 0 ? new Map() : await createHealthChecks(operation, input, checks);
     await applyPlan(operation, [namesStep(plan)], { refs });
-    await forgotten(operation, plan);
+    await waitForDnsPropagation(operation, plan);
     const after = noteOf(ledTo(environment, plan.records));
-    await operation.act('environment.note', after, 'writing where the names lead');
+    await operation.act('environment.note', after, 'recording the new DNS target');
     return {
       zone,
       ...(from === undefined ? {} : { from }),
@@ -63,26 +68,30 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
     };
   });
 
-/** Has both zones looked after. The checks are parts of the zone that is promoted, and go with it. */
-async function lookAfter(operation: Operation, input: InputOf<'PromoteZone'>, checks: readonly ZoneCheck[]) {
+/** Creates health checks for both zones. They belong to the promoted zone and are destroyed with it. */
+async function createHealthChecks(
+  operation: Operation,
+  input: InputOf<'PromoteZone'>,
+  checks: readonly ZoneCheck[],
+) {
   const steps = checkSteps(checks);
   const manifest = zoneParts(operation, input, steps);
   await manifest.hold();
   return applyPlan(operation, steps, { ledger: manifest });
 }
 
-/** Asks the name servers themselves, then waits as long as somebody may remember what they said before. */
-function forgotten(operation: Operation, plan: PromotePlan) {
-  const rememberedMs = forgottenAfterSeconds(plan) * 1_000;
-  const forgottenAt = new Date(Date.now() + rememberedMs).toISOString();
+/** Waits until the authoritative name servers return the new records and cached answers have expired. */
+function waitForDnsPropagation(operation: Operation, plan: PromotePlan) {
+  const cacheMs = forgottenAfterSeconds(plan) * 1_000;
+  const forgottenAt = new Date(Date.now() + cacheMs).toISOString();
   const { environment } = plan;
   return operation.waitFor(
     'dns.leads',
     { domain: environment, answers: answersOf(plan), forgottenAt },
     {
-      what: `every resolver to know where *.${environment} leads now, by ${forgottenAt.slice(11, 19)} UTC`,
-      giveUpMs: rememberedMs + 30 * MINUTE,
-      progressMs: rememberedMs + 5 * MINUTE,
+      what: `cached DNS records of *.${environment} to expire, by ${forgottenAt.slice(11, 19)} UTC`,
+      giveUpMs: cacheMs + 30 * MINUTE,
+      progressMs: cacheMs + 5 * MINUTE,
     },
   );
 }

@@ -1,3 +1,12 @@
+/**
+ * UpdateZone: makes a zone match its zone file.
+ *
+ * 1. Back up etcd, if the plan says so.
+ * 2. Make the in-place changes: node labels, tags, the watch, the recorded spec, security groups and the load balancer.
+ * 3. Join, replace and remove machines one at a time. Workers that are only added join in waves.
+ *
+ * On failure only the current label change, machine or wave is rolled back. Finished changes are kept.
+ */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { UpdateOutline } from '../../domain/zone/operations/update.ts';
 import { WAVE } from '../../domain/zone/operations/waves.ts';
@@ -22,29 +31,32 @@ export interface UpdateZoneResult {
 
 type Input = InputOf<'UpdateZone'>;
 
-/** How far it is: each move is done by itself. */
-interface Course {
+/** State carried across continue-as-new. The plan's moves are independent of each other. */
+interface Checkpoint {
   readonly outline: UpdateOutline;
   readonly done: number;
-  /** While it labels nodes, which comes first: how many have theirs. */
+  /** Number of nodes relabelled so far. Present only until the in-place changes are finished. */
   readonly labelled?: number;
 }
 
-/** Brings a zone to what its file says, one machine after the other, but for workers that are only added. What failed is undone; what was done stays. */
 export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
   runOperation(operations.UpdateZone, raw, async (operation, input) => {
     const { outline, done, labelled } =
-      (operation.left as Course | undefined) ?? (await begin(operation, input));
+      (operation.left as Checkpoint | undefined) ?? (await begin(operation, input));
     if (labelled !== undefined) await changeInPlace(operation, input, outline, labelled);
     const { moves } = outline;
     for (let at = done; at < moves.length;) {
-      const together = waveAt(outline, at);
-      if (at > done || together > 1) {
-        sumUp(operation, `${at} of ${moves.length} machines are as the file says`);
-        await goOn(operation, { outline, done: at } satisfies Course, together > 1 ? BEFORE_WAVE : undefined);
+      const waveSize = waveAt(outline, at);
+      if (at > done || waveSize > 1) {
+        sumUp(operation, `${at} of ${moves.length} machines match the zone file`);
+        await goOn(
+          operation,
+          { outline, done: at } satisfies Checkpoint,
+          waveSize > 1 ? BEFORE_WAVE : undefined,
+        );
       }
-      await (together > 1 ? wave(operation, input, outline, at, together) : move(operation, input, at));
-      at += together;
+      await (waveSize > 1 ? runWave(operation, input, outline, at, waveSize) : runMove(operation, input, at));
+      at += waveSize;
     }
     return {
       zone: input.zone,
@@ -53,9 +65,9 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
     };
   });
 
-async function begin(operation: Operation, input: Input): Promise<Course> {
+async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const outline = await outlined(operation, 'UpdateZone', input);
-  await approve(operation, outline.hash, `bring ${outline.domain} to what its file says`);
+  await approve(operation, outline.hash, `update ${outline.domain} to match its zone file`);
   const { zone, bucket } = input;
   if (outline.backsUp) {
     const id = `backup-${zone}-before-update`;
@@ -64,7 +76,10 @@ async function begin(operation: Operation, input: Input): Promise<Course> {
   return { outline, done: 0, labelled: 0 };
 }
 
-/** What is planned from the difference of two files is done before the manifest has the new one: the next update finishes it. */
+/**
+ * Makes the changes that replace no machine. Those planned from the difference between the old and new spec come before
+ * the manifest gets the new spec, so that the next update can finish them after a failure.
+ */
 async function changeInPlace(
   operation: Operation,
   input: Input,
@@ -76,17 +91,18 @@ async function changeInPlace(
   const manifest = zoneParts(operation, input);
   await manifest.hold();
   for (let at = labelled; at < labels; at++) {
-    if (at > labelled && isLong()) await goOn(operation, { outline, done: 0, labelled: at } satisfies Course);
+    if (at > labelled && isLong())
+      await goOn(operation, { outline, done: 0, labelled: at } satisfies Checkpoint);
     await relabel(operation, manifest, await partAt(operation, 'UpdateZone', 'labels', at));
   }
   if (tags !== undefined)
-    await operation.pastReturn('its tags are changed', () =>
-      operation.act('zone.tagged', { zone, environment, tags }, 'changing its tags'),
+    await operation.pastReturn("the zone's tags are changed", () =>
+      operation.act('zone.tagged', { zone, environment, tags }, "changing the zone's tags"),
     );
   if (outline.watch !== undefined) {
     const watched = { zone, selfReplace: input.spec.selfReplace, approvedBy: input.actor };
     await operation.pastReturn(outline.watch, () =>
-      operation.act('zone.watched', watched, 'changing its watch'),
+      operation.act('zone.watched', watched, 'updating the zone watch'),
     );
   }
   await manifest.specify(input.spec, input.imageId);
@@ -94,7 +110,7 @@ async function changeInPlace(
     const rules = await partAt(operation, 'UpdateZone', 'rules', at);
     const what =
       rules.kind === 'load-balancer'
-        ? 'the ports of its load balancer'
+        ? "the ports of the zone's load balancer"
         : `the rules of security group ${rules.owner.role}`;
     await operation.pastReturn(`${what} are changed`, () =>
       amendPart(operation, manifest, rules, `changing ${what}`),
@@ -102,11 +118,11 @@ async function changeInPlace(
   }
 }
 
-/** How many moves from this one on are made at the same time. */
+/** How many moves, starting at `at`, run concurrently. */
 const waveAt = ({ adds }: UpdateOutline, at: number): number =>
   adds !== undefined && at >= adds.from && at < adds.to ? Math.min(WAVE, adds.to - at) : 1;
 
-async function wave(
+async function runWave(
   operation: Operation,
   input: Input,
   { hash }: UpdateOutline,
@@ -120,8 +136,8 @@ async function wave(
   await joinWave(operation, input, { machines, steps, hash }, refs);
 }
 
-/** Who takes the place of another takes work before that one is touched. */
-async function move(operation: Operation, input: Input, at: number): Promise<void> {
+/** Runs one move. Unless it takes over the slot, the new machine joins before the old one is removed. */
+async function runMove(operation: Operation, input: Input, at: number): Promise<void> {
   const { join, remove, inSlot } = await partAt(operation, 'UpdateZone', 'moves', at);
   if (join && remove && inSlot) {
     await replaceInSlot(

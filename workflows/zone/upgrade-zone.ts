@@ -1,3 +1,12 @@
+/**
+ * UpgradeZone: replaces a zone with a new one, through child operations.
+ *
+ * 1. Create the new zone (CreateZone). Undo: destroy it (DestroyZone).
+ * 2. Start the old zone's services in it (ApplyServices), and check its health.
+ * 3. Point the environment's DNS records at it (PromoteZone). Undo: point them back.
+ * 4. Check that it stays healthy for the soak time.
+ * 5. Ask the user, then commit point: destroy the old zone (DestroyZone).
+ */
 import { ApplicationFailure, patched, sleep } from '@temporalio/workflow';
 import { clusterProblems } from '../../domain/cluster.ts';
 import { MINUTE } from '../../domain/durations.ts';
@@ -21,37 +30,33 @@ import { clusterOf, objectProblems } from './inspect.ts';
 
 export interface UpgradeZoneResult {
   readonly zone: string;
-  /** The zone that has taken its place. */
+  /** The new zone. */
   readonly to: string;
-  /** Names of the environment that lead there now. */
+  /** The environment's DNS names that now point at the new zone. */
   readonly names: readonly string[];
-  /** False where somebody wanted the old zone to stay. */
+  /** False if the user chose to keep the old zone. */
   readonly destroyed: boolean;
 }
 
 type Input = InputOf<'UpgradeZone'>;
 
-/** What is left to do once the new zone serves. */
-interface Course {
+/** State carried across continue-as-new, once the new zone serves traffic. */
+interface Checkpoint {
   readonly plan: UpgradePlan;
-  /** Until when it has to stay healthy, milliseconds since the epoch. */
+  /** End of the soak time, in milliseconds since the epoch. */
   readonly soakUntil: number;
 }
 
-/**
- * Puts a new zone in the place of another. Each part is an operation of its own; until the old zone is being destroyed, an
- * abort leads the names back to it and takes the new one away.
- */
 export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
   runOperation(operations.UpgradeZone, raw, async (operation, input) => {
-    const course = (operation.left as Course | undefined) ?? (await begin(operation, input));
-    const { plan, soakUntil } = course;
+    const checkpoint = (operation.left as Checkpoint | undefined) ?? (await begin(operation, input));
+    const { plan, soakUntil } = checkpoint;
     const { zone, to, names } = plan;
     const next = { zone: to, facts: input.facts };
-    await staysHealthy(operation, next, soakUntil, () => goOn(operation, course));
-    const destroyed = await mayGo(operation, input, plan);
-    // The answer may have taken days.
-    if (destroyed && patched(LOOKS_AGAIN)) await staysHealthy(operation, next, 0);
+    await checkHealthUntil(operation, next, soakUntil, () => goOn(operation, checkpoint));
+    const destroyed = await confirmDestruction(operation, input, plan);
+    // Check again, because the user may have taken days to answer.
+    if (destroyed && patched(RECHECKS)) await checkHealthUntil(operation, next, 0);
     if (destroyed)
       await operation.pastReturn(`the destruction of ${zone} has begun`, () =>
         doPart(operation, destroy(input, zone)),
@@ -59,11 +64,11 @@ export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
     return { zone, to, names, destroyed };
   });
 
-/** Upgrades that began before went on with what they knew of services and health. */
-const LOOKS_AGAIN = 'upgrade-looks-again';
+/** Patch id. Older runs do not recheck the services before the promotion, or the health before the destruction. */
+const RECHECKS = 'upgrade-looks-again';
 
-/** Everything until the new zone serves. */
-async function begin(operation: Operation, input: Input): Promise<Course> {
+/** Runs the steps up to and including the promotion. */
+async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
   const { zone, bucket, spec, facts, soakMs } = input;
   const plan = await planned(operation, 'UpgradeZone', input);
   const { to, creation } = plan;
@@ -76,11 +81,11 @@ async function begin(operation: Operation, input: Input): Promise<Course> {
     input: { zone: to, spec, facts, approvedPlan: creation },
   };
   await doPart(operation, create);
-  // Not before it is there: another zone of this name, which its creation found, is somebody else's.
+  // Registered only after the creation: if that failed because the name was taken, the zone is not ours to destroy.
   undoneBy(operation, create, destroy(input, to));
-  const applied = await bringServices(operation, plan, bucket);
-  await staysHealthy(operation, { zone: to, facts }, 0);
-  if (patched(LOOKS_AGAIN)) await bringServices(operation, plan, bucket, applied);
+  const applied = await copyServices(operation, plan, bucket);
+  await checkHealthUntil(operation, { zone: to, facts }, 0);
+  if (patched(RECHECKS)) await copyServices(operation, plan, bucket, applied);
   if (plan.names.length > 0) {
     undoneBy(operation, promote(input, to, zone), promote(input, zone, to));
     await doPart(operation, promote(input, to, zone));
@@ -95,7 +100,7 @@ const destroy = ({ bucket }: Input, zone: string): Part => ({
   input: { zone, bucket },
 });
 
-/** Names that somebody has led to a third zone meanwhile stay there. */
+/** `onlyFrom` leaves DNS records alone that have been pointed at a third zone in the meantime. */
 const promote = ({ bucket, names }: Input, zone: string, onlyFrom: string): Part => ({
   type: 'PromoteZone',
   id: `promote-${zone}`,
@@ -104,11 +109,12 @@ const promote = ({ bucket, names }: Input, zone: string, onlyFrom: string): Part
 });
 
 /**
- * Gives the new zone all that the old one runs; what is changed there meanwhile, too.
+ * Applies the old zone's services to the new zone, and repeats that until they have stopped changing.
  *
- * @param before what it was given already @returns the same by now
+ * @param before digest of the services that were already applied
+ * @returns digest of the services that are applied now
  */
-async function bringServices(
+async function copyServices(
   operation: Operation,
   { zone, to }: UpgradePlan,
   bucket: string,
@@ -128,36 +134,37 @@ async function bringServices(
   }
 }
 
-/** Upgrades that began before asked without a look at the names. */
-const LOOKS_AT_NAMES = 'upgrade-looks-at-names';
+/** Patch id. Older runs ask without checking which DNS names still point at the old zone. */
+const CHECKS_NAMES = 'upgrade-looks-at-names';
 
 /**
- * Whether the old zone of an upgrade is to be destroyed. Who approves while names lead to it is asked again.
+ * Asks whether to destroy the old zone. An approval is asked for again while DNS names still point at that zone.
  *
- * @throws {ApplicationFailure} `Declined` where everything is to go back
+ * @throws {ApplicationFailure} `Declined` if the user chooses to roll back
  */
-async function mayGo(
+async function confirmDestruction(
   operation: Operation,
   { bucket, names }: InputOf<'UpgradeZone'>,
   plan: UpgradePlan,
 ): Promise<boolean> {
   const { zone, to, hash } = plan;
-  const made = await clusterMadeBy(zone);
-  const lost = made === undefined ? 'nobody there can tell' : made.kept;
-  const look = async (): Promise<StillLed> =>
-    patched(LOOKS_AT_NAMES)
-      ? operation.look('names.led', { bucket, zone, names }, `looking which names lead to ${zone}`)
+  const clusterResources = await clusterMadeBy(zone);
+  const lost =
+    clusterResources === undefined ? 'unknown, because the zone is not responding' : clusterResources.kept;
+  const checkNames = async (): Promise<StillLed> =>
+    patched(CHECKS_NAMES)
+      ? operation.look('names.led', { bucket, zone, names }, `checking which DNS names point at ${zone}`)
       : { names: [] };
-  for (let round = 1, led = await look(); ; round++) {
+  for (let round = 1, led = await checkNames(); ; round++) {
     const choice = await operation.ask({
       id: `destroy-${questionKey(hash)}${round === 1 ? '' : `-${round}`}`,
       text: questionText(plan, led, lost),
       choices: ['approve', 'keep', 'roll-back'],
       default: 'keep',
     });
-    if (choice === 'roll-back') throw declined(`${to} shall not take the place of ${zone}`);
+    if (choice === 'roll-back') throw declined(`Replacing ${zone} with ${to} was declined`);
     if (choice !== 'approve') return false;
-    led = await look();
+    led = await checkNames();
     if (led.names.length === 0) return true;
   }
 }
@@ -167,55 +174,55 @@ function questionText({ zone, to, domain }: UpgradePlan, led: StillLed, lost: st
   return [
     led.names.length === 0
       ? `${to} ${unseen === undefined ? 'serves and ' : ''}is healthy.`
-      : `${to} is healthy, but names still lead to ${zone}: ${led.names.join(', ')}. Lead them to border.${domain} first.`,
+      : `${to} is healthy, but DNS names still point at ${zone}: ${led.names.join(', ')}. Point them at border.${domain} first.`,
     `Destroy ${zone}?`,
     ...(unseen === undefined ? [] : [`The ${unseen}.`]),
-    ...(lost === undefined ? [] : [`Volumes that nobody has declared recreatable: ${lost}`]),
+    ...(lost === undefined ? [] : [`Volumes that are not marked as recreatable: ${lost}`]),
   ].join(' ');
 }
 
-/** One that is ill recovers within this time, as after the loss of a machine, or has failed. */
+/** Time that an unhealthy zone gets to recover, for example from the loss of a machine. */
 const RECOVERY_MS = 5 * MINUTE;
-const AGAIN_MS = 20_000;
-/** Between looks at one that is well: some ten of them, and never more seldom than this. */
-const SELDOM_MS = 5 * MINUTE;
+const MIN_PAUSE_MS = 20_000;
+/** Longest pause between the checks of a healthy zone. A soak has about ten checks. */
+const MAX_PAUSE_MS = 5 * MINUTE;
 
-/** Upgrades that began before did not look at what the zone had begun with. */
+/** Patch id. Older runs do not check the zone's initial resources. */
 const WATCHES_RESOURCES = 'soak-watches-resources';
 
-/** A zone, and what it was created from. */
+/** A zone, and the facts that it was created from. */
 interface Watched {
   readonly zone: string;
   readonly facts: ZoneFacts;
 }
 
 /**
- * Looks at everything in a zone until a moment and once more then. Asks about one that is ill for too long.
+ * Checks a zone's health until a given time, and once more then. Asks the user if it stays unhealthy for too long.
  *
- * @param until milliseconds since the epoch; one that has passed asks for no more than that it is healthy now
- * @param between called between two looks
+ * @param until milliseconds since the epoch; a time in the past only requires the zone to be healthy now
+ * @param between called between two checks
  */
-async function staysHealthy(
+async function checkHealthUntil(
   operation: Operation,
   { zone, facts }: Watched,
   until: number,
   between: () => Promise<void> = async () => undefined,
 ): Promise<void> {
-  const objects = await lastingIn(operation, facts);
+  const objects = await initialObjects(operation, facts);
   const what = `watch ${zone}`;
-  const pauseMs = Math.min(Math.max((until - Date.now()) / 10, AGAIN_MS), SELDOM_MS);
+  const pauseMs = Math.min(Math.max((until - Date.now()) / 10, MIN_PAUSE_MS), MAX_PAUSE_MS);
   const summary = `${zone} to be healthy${until > Date.now() ? ` until ${moment(new Date(until).toISOString())}` : ''}`;
   const watch = async () => {
-    for (let wellAt = Date.now(); ;) {
+    for (let healthyAt = Date.now(); ;) {
       await operation.gate();
       const ofCluster = clusterProblems(await clusterOf(zone, { onlyIll: true }));
       const problems = [...ofCluster, ...(await objectProblems(zone, objects))];
       const now = Date.now();
-      if (problems.length === 0) wellAt = now;
-      else if (now - wellAt >= RECOVERY_MS) throw unhealthy(zone, problems);
+      if (problems.length === 0) healthyAt = now;
+      else if (now - healthyAt >= RECOVERY_MS) throw unhealthy(zone, problems);
       if (problems.length === 0 && now >= until) return;
       if (problems.length === 0) await between();
-      await sleep(problems.length > 0 ? AGAIN_MS : Math.min(pauseMs, until - now), {
+      await sleep(problems.length > 0 ? MIN_PAUSE_MS : Math.min(pauseMs, until - now), {
         summary: `waiting for ${summary}`,
       });
     }
@@ -225,13 +232,13 @@ async function staysHealthy(
   );
 }
 
-async function lastingIn(
+async function initialObjects(
   operation: Operation,
   { bucket, resources = [] }: ZoneFacts,
 ): Promise<readonly ObjectRef[]> {
   if (resources.length === 0 || !patched(WATCHES_RESOURCES)) return [];
   const digests = resources.map(({ digest }) => digest);
-  return operation.look('resources.lasting', { bucket, digests }, 'reading what the zone has begun with');
+  return operation.look('resources.lasting', { bucket, digests }, "reading the zone's initial resources");
 }
 
 function unhealthy(zone: string, problems: readonly string[]): ApplicationFailure {

@@ -1,4 +1,4 @@
-/** The two looks of a watch, at EC2 and from a border. Each is one activity that returns when something has changed. */
+/** The zone watch's two checks, one of EC2 and one from a border. Each is a long poll that returns on a change. */
 import {
   ActivityCancellationType,
   CancellationScope,
@@ -16,14 +16,14 @@ import { knownOf, type MachinesSeen } from '../../domain/zone/state/witnesses.ts
 import { scheduleLook } from '../runtime/activities.ts';
 import type { WatchState } from './watch-state.ts';
 
-/** Until the next look, after so many that have failed in a row: one that fails blinds nobody for minutes. */
+/** Backoff after consecutive failed checks. It starts short, so that one failure does not blind the watch for minutes. */
 export const troubleMs = (failures: number): number => Math.min(5 * MINUTE, 10_000 * 2 ** (failures - 1));
-/** After which each says what it sees, though nothing has changed. That from a border does not beat: so long its death is unseen. */
-const LOOK_MS = { machines: HOUR, cluster: 5 * MINUTE };
+/** Longest duration of each poll. The border's poll sends no heartbeats, so its death goes unnoticed for this long. */
+const POLL_MS = { machines: HOUR, cluster: 5 * MINUTE };
 
 type Place = Pick<WatchState, 'zone' | 'bucket'> & StandingApproval;
 
-/** Credentials that have expired, a policy that is wrong for a while: the zone is watched on. */
+/** Turns an activity failure into text, so that the watch survives expired credentials or a temporarily wrong policy. */
 export function reasonOrThrow(error: unknown): string {
   if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
   return reasonOf(error);
@@ -38,29 +38,30 @@ export const lookAtMachines = (place: Place, known: readonly string[], limitMs: 
       heartbeatTimeout: '3 minutes',
       cancellationType: ActivityCancellationType.TRY_CANCEL,
       retry: { initialInterval: '5 seconds', backoffCoefficient: 2, maximumInterval: '5 minutes' },
-      summary: known.length === 0 ? 'all machines are on' : `${known.length} machines are off or ill`,
+      summary:
+        known.length === 0 ? 'all machines are running' : `${known.length} machines are down or unhealthy`,
     },
   );
 
-const lookFromBorder = (
+const pollFromBorder = (
   { zone }: Place,
   { directors = [], machines }: MachinesSeen,
   known: string | undefined,
 ) =>
   scheduleLook(
     'cluster.watch',
-    { directors, known, limitMs: LOOK_MS.cluster },
+    { directors, known, limitMs: POLL_MS.cluster },
     {
       scheduleToStartTimeout: MINUTE,
-      startToCloseTimeout: (known === undefined ? 0 : LOOK_MS.cluster) + MINUTE / 3 + machines * MS_A_MACHINE,
+      startToCloseTimeout: (known === undefined ? 0 : POLL_MS.cluster) + MINUTE / 3 + machines * MS_A_MACHINE,
       cancellationType: ActivityCancellationType.ABANDON,
       retry: { maximumAttempts: 5 },
-      summary: 'looking at the health of the zone',
+      summary: 'checking the health of the zone',
     },
     zone,
   );
 
-/** What is seen of a zone; a text is why nothing is. */
+/** Runs both checks and holds their latest results. A string in place of a result is the reason why the check failed. */
 export class Sight {
   machines: MachinesSeen | string | undefined;
   cluster: ClusterHealth | string | undefined;
@@ -76,12 +77,12 @@ export class Sight {
     this.#scope.run(() => this.#watchMachines()).catch(unlessCancelled);
   }
 
-  /** What a border has said, where one has. */
+  /** The latest result from a border, if there is one. */
   get health(): ClusterHealth | undefined {
     return typeof this.cluster === 'object' ? this.cluster : undefined;
   }
 
-  /** The first that is wrong. */
+  /** The first problem, if any. The wording is part of recorded histories: see `publishIfChanged`. */
   get unhealthy(): string | undefined {
     const { cluster } = this;
     return typeof cluster === 'string'
@@ -89,13 +90,13 @@ export class Sight {
       : cluster && firstProblem(cluster);
   }
 
-  /** Returns when either look has, or after `ms`. */
+  /** Returns when either check has a new result, or after `ms`. */
   async next(ms: number | undefined): Promise<void> {
     await (ms === undefined ? condition(() => this.#isNew) : condition(() => this.#isNew, ms));
     this.#isNew = false;
   }
 
-  /** Lets `next` return. */
+  /** Makes `next` return. */
   wake(): void {
     this.#isNew = true;
   }
@@ -107,14 +108,14 @@ export class Sight {
   async #watchMachines(): Promise<void> {
     for (let failures = 0; ;) {
       const before = typeof this.machines === 'object' ? this.machines : undefined;
-      const seen = await this.#lookAtEc2(before);
+      const seen = await this.#pollEc2(before);
       [this.machines, this.#isNew] = [seen, true];
       failures = typeof seen === 'string' ? failures + 1 : 0;
       if (typeof seen === 'string')
-        await sleep(troubleMs(failures), { summary: 'machines cannot be looked at' });
+        await sleep(troubleMs(failures), { summary: 'retry delay: cannot check the machines' });
       else if (!seen.active) return;
       else if (JSON.stringify(seen) !== JSON.stringify(before)) {
-        // The border that looked may be the machine that has gone.
+        // Restart the border's check, because it may have been running on the machine that went down.
         this.#fromBorder?.cancel();
         this.#fromBorder = new CancellationScope();
         this.#fromBorder.run(() => this.#watchCluster(seen)).catch(unlessCancelled);
@@ -122,20 +123,20 @@ export class Sight {
     }
   }
 
-  /** @param before without it, what is seen now is answered */
-  async #lookAtEc2(before: MachinesSeen | undefined): Promise<MachinesSeen | string> {
-    const look = () =>
-      lookAtMachines(this.#place, before ? knownOf(before) : [], before ? LOOK_MS.machines : 0);
+  /** @param before the previous result; if absent, the check returns at once */
+  async #pollEc2(before: MachinesSeen | undefined): Promise<MachinesSeen | string> {
+    const poll = () =>
+      lookAtMachines(this.#place, before ? knownOf(before) : [], before ? POLL_MS.machines : 0);
     this.#atEc2 = new CancellationScope();
     try {
-      return await this.#atEc2.run(look);
+      return await this.#atEc2.run(poll);
     } catch (error) {
-      const isWanted = isCancellation(error) && !this.#scope.consideredCancelled;
-      return isWanted ? this.#lookAtEc2(undefined) : reasonOrThrow(error);
+      const isRestart = isCancellation(error) && !this.#scope.consideredCancelled;
+      return isRestart ? this.#pollEc2(undefined) : reasonOrThrow(error);
     }
   }
 
-  /** A look at EC2 whose process has died is missed after minutes: once a border misses somebody, another one begins. */
+  /** A dead EC2 poll is noticed only after minutes, so it is restarted when a border reports a newly unresponsive machine. */
   #noteSilent({ silent }: ClusterHealth): void {
     const before = this.#silent;
     this.#silent = Object.values(silent).flat();
@@ -144,14 +145,17 @@ export class Sight {
 
   async #watchCluster(seen: MachinesSeen): Promise<void> {
     for (let known: string | undefined, failures = 0; ;) {
-      const health: ClusterHealth | string = await lookFromBorder(this.#place, seen, known).catch(
+      const health: ClusterHealth | string = await pollFromBorder(this.#place, seen, known).catch(
         reasonOrThrow,
       );
       [this.cluster, this.#isNew] = [health, true];
       if (typeof health === 'object') this.#noteSilent(health);
       known = typeof health === 'string' ? undefined : gistOf(health);
       failures = known === undefined ? failures + 1 : 0;
-      if (known === undefined) await sleep(troubleMs(failures), { summary: 'nobody in the zone answers' });
+      if (known === undefined)
+        await sleep(troubleMs(failures), {
+          summary: "retry delay: the zone's Temporal worker is not responding",
+        });
     }
   }
 }

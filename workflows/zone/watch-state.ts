@@ -1,4 +1,4 @@
-/** What the watch of a zone remembers, and says of itself. */
+/** The zone watch's state, and how it is published to the memo and the Temporal UI. */
 import { ApplicationFailure, setCurrentDetails, upsertMemo, workflowInfo } from '@temporalio/workflow';
 import { z } from 'zod';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -11,21 +11,21 @@ const watchInput = watchRulesSchema.extend({
   zone: z.string().min(1),
   environment: z.string().min(1),
   bucket: z.string().min(3),
-  /** Who has said, once and for all, that machines that are off may be replaced. */
+  /** The user who gave the standing approval to replace machines that are down. */
   approvedBy: z.string().min(1),
-  /** What the run before leaves to this one. */
+  /** This and the following fields are state carried over from the previous run. */
   createdAt: z.string().optional(),
   off: z.array(machineOffSchema).default([]),
   done: z.array(z.iso.datetime()).default([]),
   failed: z.record(z.string(), z.string()).default({}),
-  /** The instance that people were asked about. */
+  /** The instance whose replacement users have been asked to approve. */
   asked: z.string().optional(),
-  /** When it has had the zone compared with its manifest, milliseconds since 1970. */
+  /** Time of the last drift check, in milliseconds since the epoch. */
   comparedAt: z.number().optional(),
 });
 export type WatchState = z.output<typeof watchInput>;
 
-/** A workflow that throws anything else would begin its first task again and again. */
+/** Invalid input fails the workflow. Any error but an `ApplicationFailure` would retry the first task forever. */
 export function parsed(raw: unknown): WatchState {
   try {
     return parse(watchInput, raw, 'the input of ZoneWatch');
@@ -55,18 +55,23 @@ export function say(watched: Watched): void {
   show(watched);
 }
 
-/** Writes the memo only where it changes. A new run has that of the one before, and none of its details. */
+/**
+ * Writes the memo only if it has changed. A new run inherits the memo but not the Current Details.
+ *
+ * The inherited memo may come from an older release. Rewording `because` or `unhealthy` therefore adds a command to the
+ * replay of such a run, and needs `patched()`.
+ */
 export function sayNews(watched: Watched): void {
   if (JSON.stringify(workflowInfo().memo?.['watch']) === JSON.stringify(watched)) show(watched);
   else say(watched);
 }
 
-/** In the Temporal UI. */
+/** Sets the Current Details in the Temporal UI. */
 function show({ off, failed, because, unhealthy }: Watched): void {
   const lines = off.map((one) => {
     const why = failed[one.instanceId];
     return `- ${one.machine} is ${stateText(one)}${why === undefined ? '' : `, and was not replaced: ${escapeMarkdown(why)}`}`;
   });
   const notes = [because, unhealthy].flatMap((note) => (note ? [escapeMarkdown(note)] : []));
-  setCurrentDetails([...lines, ...notes].join('\n') || 'all machines are on');
+  setCurrentDetails([...lines, ...notes].join('\n') || 'all machines are running');
 }

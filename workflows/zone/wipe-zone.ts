@@ -1,3 +1,10 @@
+/**
+ * WipeZone: deletes a zone that has no usable manifest, by finding its resources through their tags.
+ *
+ * 1. List the resources tagged for the zone, and get their deletion approved.
+ * 2. Delete them. No undo.
+ * 3. Verify that none remains.
+ */
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { approve } from '../runtime/approval.ts';
@@ -10,15 +17,14 @@ export interface WipeZoneResult {
   readonly removed: number;
 }
 
-/** Removes what bears the tags of a zone and what nobody else knows of any more, and proves that nothing is left. */
 export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
   runOperation(operations.WipeZone, raw, async (operation, { zone, environment }) => {
     const lost = { zone, environment };
-    const found = await operation.look('zone.lost', lost, `looking what bears the tags of ${zone}`);
-    await approve(operation, found.hash, `remove ${found.count} things that bear the tags of ${zone}`);
-    operation.keep(`what was left of ${zone} is being removed`);
+    const found = await operation.look('zone.lost', lost, `listing the resources tagged for ${zone}`);
+    await approve(operation, found.hash, `delete ${found.count} resources tagged for ${zone}`);
+    operation.keep(`the remaining resources of ${zone} are being deleted`);
     await operation.waitFor('zone.wiped', lost, {
-      what: `everything that bears the tags of ${zone} to be gone`,
+      what: `all resources tagged for ${zone} to be deleted`,
       summary: `removing ${zone}`,
       giveUpMs: HOUR,
       progressMs: 15 * MINUTE,

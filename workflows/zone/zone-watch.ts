@@ -1,3 +1,13 @@
+/**
+ * ZoneWatch: monitors a zone for as long as it exists, and replaces failed machines.
+ *
+ * 1. Poll EC2 for the machines' states, and a border for the cluster's health.
+ * 2. If EC2 reports a machine as down, or two independent checks find it unresponsive, and it stays so, start NodeReplace
+ *    under the approval given when the watch was enabled. In doubtful cases that operation asks for its own approval.
+ * 3. Once a day, start CheckDrift.
+ *
+ * The watch itself changes nothing. Each operation that it starts has its own undo.
+ */
 import {
   continueAsNew,
   executeChild,
@@ -28,13 +38,9 @@ import { isLong } from '../runtime/continue-as-new.ts';
 import { lookAtMachines, reasonOrThrow, Sight, troubleMs } from './watch-checks.ts';
 import { parsed, say, sayNews, watchedOf, type WatchState } from './watch-state.ts';
 
-/** Events of a run, about five hours of them. */
-const LONGEST = 400;
+/** Continue as new after this many events, which is about five hours. */
+const MAX_EVENTS = 400;
 
-/**
- * Watches a zone for as long as there is one. A machine that EC2 says is off, or that two witnesses call silent, and that stays so,
- * is replaced by an ordinary operation, under the approval that a person gave when the watch began.
- */
 export const zoneWatch = async (raw: unknown): Promise<void> => {
   const first = parsed(raw);
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [first.zone] });
@@ -42,73 +48,73 @@ export const zoneWatch = async (raw: unknown): Promise<void> => {
   if (last !== undefined) await continueAsNew<typeof zoneWatch>(last);
 };
 
-/** It goes on for as long as its zone, so with each release: what changes in it is behind `patched()`. */
+/** The workflow lives as long as its zone, so it moves to each new release. Every change to its commands needs `patched()`. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneWatch);
 
-/** @returns what the next run begins with; nothing once the zone is no more */
+/** @returns the input of the next run, or `undefined` once the zone is destroyed */
 async function watch(state: WatchState): Promise<WatchState | undefined> {
-  const sight = new Sight(state);
-  for (let judged: Judgement = {}; !isLong(LONGEST);) {
-    await sight.next(judged.againMs);
-    const { machines: seen, cluster } = sight;
+  const monitor = new Sight(state);
+  for (let judged: Judgement = {}; !isLong(MAX_EVENTS);) {
+    await monitor.next(judged.againMs);
+    const { machines: seen, cluster } = monitor;
     if (typeof seen !== 'object') {
       judged = {};
       sayNews(watchedOf(state, `its machines cannot be looked at: ${seen}`));
       continue;
     }
-    if (isOver(state, seen)) return undefined;
-    // Who was silent in the run before is not taken for healed because no border has spoken yet.
+    if (isZoneGone(state, seen)) return undefined;
+    // A machine that was unresponsive in the previous run does not count as recovered until a border has reported.
     if (cluster === undefined && state.off.some((one) => one.state === SILENT)) continue;
-    const { health } = sight;
-    state = lookedAt(state, { ...seen, off: troubled(seen, health) });
+    const { health } = monitor;
+    state = withObservation(state, { ...seen, off: troubled(seen, health) });
     const isBlind = !health || !seesNodes(health);
     judged = judge(state, { ...seen, off: state.off, isBlind }, state, Date.now());
-    sayNews(watchedOf(state, judged.because, sight.unhealthy));
-    // What was seen before a replacement says nothing about the zone afterwards: the next run looks anew.
-    if (judged.replace !== undefined) return replaceInSight(state, sight, judged.replace);
-    if (judged.ask !== undefined) state = await ask(state, judged.ask, judged.because ?? '');
-    state = await compareWhenDue(state);
+    sayNews(watchedOf(state, judged.because, monitor.unhealthy));
+    // Results from before a replacement are stale afterwards, so the next run starts over.
+    if (judged.replace !== undefined) return replaceWhileMonitoring(state, monitor, judged.replace);
+    if (judged.ask !== undefined) state = await requestApproval(state, judged.ask, judged.because ?? '');
+    state = await checkDriftWhenDue(state);
   }
   return state;
 }
 
-/** One at a time. What else breaks meanwhile is reported, and its time counts from then. */
-async function replaceInSight(state: WatchState, sight: Sight, off: MachineOff) {
+/** Replaces one machine while monitoring continues. Other failures are reported meanwhile, and their timers start. */
+async function replaceWhileMonitoring(state: WatchState, monitor: Sight, off: MachineOff) {
   if (!patched('looks-while-it-replaces')) {
-    sight.close();
+    monitor.close();
     return (await replace(state, off))(state);
   }
-  // The last look may be an hour old, or of a database that was restored.
+  // The last result may be an hour old, or come from a restored Temporal database.
   const now = await lookAtMachines(state, [], 0).catch(reasonOrThrow);
   if (typeof now === 'string') return sleep(troubleMs(1)).then(() => state);
-  if (isOver(state, now)) return undefined;
+  if (isZoneGone(state, now)) return undefined;
   let hasEnded = false;
   const replacing = replace(state, off).finally(() => {
     hasEnded = true;
-    sight.wake();
+    monitor.wake();
   });
-  // The run cannot end before its child, which may wait for days in a zone that changes all the time.
-  for (; !hasEnded && !isLong(2 * LONGEST); await sight.next(undefined)) {
-    const { machines: seen, health } = sight;
+  // The run cannot end before its child, which may wait for days. Stop monitoring if the history grows too long.
+  for (; !hasEnded && !isLong(2 * MAX_EVENTS); await monitor.next(undefined)) {
+    const { machines: seen, health } = monitor;
     if (typeof seen === 'object' && seen.active)
-      state = lookedAt(state, { ...seen, off: troubled(seen, health) });
-    sayNews(watchedOf(state, `${off.machine} is being replaced`, sight.unhealthy));
+      state = withObservation(state, { ...seen, off: troubled(seen, health) });
+    sayNews(watchedOf(state, `${off.machine} is being replaced`, monitor.unhealthy));
   }
-  sight.close();
+  monitor.close();
   return (await replacing)(state);
 }
 
-/** A run that began before there were witnesses ends as it began, and soon: each of its looks is brief from now on. */
+/** For runs that started before the border's check existed. Polls are short, so that the run soon continues as new. */
 async function watchByEc2Alone(state: WatchState): Promise<WatchState | undefined> {
-  while (!isLong(LONGEST)) {
+  while (!isLong(MAX_EVENTS)) {
     const seen = await lookAtMachines(state, knownOf(state), 10_000).catch(reasonOrThrow);
     if (typeof seen === 'string') {
       say(watchedOf(state, `its machines cannot be looked at: ${seen}`));
-      await sleep('5 minutes', { summary: 'machines cannot be looked at' });
+      await sleep('5 minutes', { summary: 'retry delay: cannot check the machines' });
       continue;
     }
-    if (isOver(state, seen)) return undefined;
-    state = lookedAt(state, seen);
+    if (isZoneGone(state, seen)) return undefined;
+    state = withObservation(state, seen);
     const judged = judge(state, { machines: seen.machines, off: state.off }, state, Date.now());
     say(watchedOf(state, judged.because));
     if (judged.replace === undefined) continue;
@@ -118,11 +124,11 @@ async function watchByEc2Alone(state: WatchState): Promise<WatchState | undefine
   return state;
 }
 
-const isOver = ({ createdAt }: WatchState, seen: MachinesSeen): boolean =>
+const isZoneGone = ({ createdAt }: WatchState, seen: MachinesSeen): boolean =>
   !seen.active || seen.createdAt !== (createdAt ?? seen.createdAt);
 
-/** Why a machine was not replaced, and that people were asked about it, counts for as long as it is off. */
-function lookedAt(state: WatchState, seen: MachinesSeen): WatchState {
+/** Applies a new result. A failed replacement and an approval request are remembered only while the machine is down. */
+function withObservation(state: WatchState, seen: MachinesSeen): WatchState {
   const off = stillOff(state.off, seen, new Date().toISOString());
   const isOff = (id: string | undefined) => off.some(({ instanceId }) => instanceId === id);
   const failed = Object.fromEntries(Object.entries(state.failed).filter(([id]) => isOff(id)));
@@ -135,11 +141,10 @@ function lookedAt(state: WatchState, seen: MachinesSeen): WatchState {
   };
 }
 
-// What a watch starts: ordinary operations, which go on without it.
-
+/** The operations that the watch starts keep running if it ends. */
 const parentClosePolicy = ParentClosePolicy.ABANDON;
 
-/** @param doubt why a person has to agree */
+/** @param doubt why the replacement needs a user's approval */
 function replacement({ zone, environment, bucket, approvedBy }: WatchState, off: MachineOff, doubt?: string) {
   const { machine, instanceId, since, state } = off;
   const input: StartInput<'NodeReplace'> = {
@@ -149,8 +154,8 @@ function replacement({ zone, environment, bucket, approvedBy }: WatchState, off:
     machine,
     instanceId,
     actor: watcher(zone),
-    reason: `${stateText(off)} since ${since}; ${doubt ?? `${approvedBy} lets the watch replace it`}`,
-    // What ran there is gone already.
+    reason: `${stateText(off)} since ${since}; ${doubt ?? `${approvedBy} approved automatic replacement`}`,
+    // The machine's pods are already lost.
     force: true,
     onlyOff: true,
     questionDeadlineMs: HOUR,
@@ -161,37 +166,37 @@ function replacement({ zone, environment, bucket, approvedBy }: WatchState, off:
   return { workflowId: `replace-${zone}-${machine}`, args: [input], parentClosePolicy, staticSummary };
 }
 
-/** What the end of a replacement changes in what the watch remembers by then. */
+/** Applies the outcome of a replacement to the watch's state, which may have changed in the meantime. */
 export type Replaced = (state: WatchState) => WatchState;
 
-/** What failed is left to people: trying it again would only join more machines. */
+/** Runs NodeReplace. A failure is left to the operators, because retrying would only join more machines. */
 export async function replace(state: WatchState, off: MachineOff): Promise<Replaced> {
-  // One that failed may have left a machine more than there was.
+  // A failed replacement counts toward the limit too, since it may have left an extra machine.
   const done = [...state.done, new Date().toISOString()].slice(-state.most);
   try {
     await executeChild('NodeReplace', replacement(state, off));
     return (then) => ({ ...then, done });
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
-    // One that a person has started is not counted.
-    const isTheirs = error.name === 'WorkflowExecutionAlreadyStartedError';
+    // A replacement that a user has already started does not count.
+    const isStartedByUser = error.name === 'WorkflowExecutionAlreadyStartedError';
     return (then) => ({
       ...then,
-      ...(isTheirs ? {} : { done }),
+      ...(isStartedByUser ? {} : { done }),
       failed: { ...then.failed, [off.instanceId]: reasonOf(error) },
     });
   }
 }
 
-/** Once for a machine, by an operation that waits for an approval and holds nothing meanwhile. One of its id may be there already. */
-async function ask(state: WatchState, off: MachineOff, doubt: string): Promise<WatchState> {
+/** Starts, once per instance, a replacement that waits for approval without the lock. Its workflow id may be in use. */
+async function requestApproval(state: WatchState, off: MachineOff, doubt: string): Promise<WatchState> {
   if (state.asked === off.instanceId) return state;
   await startChild('NodeReplace', replacement(state, off, doubt)).catch(reasonOrThrow);
   return { ...state, asked: off.instanceId };
 }
 
-/** Once a day. What differs fails that operation, so that people are told. */
-async function compareWhenDue(state: WatchState): Promise<WatchState> {
+/** Starts a drift check once a day. Drift fails that operation, which triggers a notification. */
+async function checkDriftWhenDue(state: WatchState): Promise<WatchState> {
   const { zone, environment, bucket, comparedAt = Date.now() } = state;
   if (Date.now() - comparedAt < DAY) return { ...state, comparedAt };
   const input: StartInput<'CheckDrift'> = {
