@@ -1,4 +1,4 @@
-/** Takes the sandbox down, by its state file and by what is found, and proves that nothing is left. */
+/** Tears down the sandbox, using its state file and a scan of the host, and verifies that nothing is left. */
 import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isAnyReserved, releaseIndex, reservedIndex } from './addresses.ts';
@@ -13,10 +13,10 @@ import { readState, sandboxHome } from './state.ts';
 import { withLock } from '../toolchain/lock.ts';
 import { runCommand } from '../toolchain/run.ts';
 
-/** Short, since their state goes with them; Temporal alone would take ten seconds. */
+/** Short, because the services' state is deleted anyway. Temporal would otherwise take ten seconds to exit. */
 const GRACE_MS = 2_000;
 const LOCK = '.lock';
-/** Layers of baked images, and the lock that is held meanwhile. */
+/** Entries of the state folder that are kept: the layers of baked images, and the lock held during teardown. */
 const KEPT: readonly string[] = ['images', LOCK];
 
 export interface DownOptions {
@@ -25,10 +25,10 @@ export interface DownOptions {
 }
 
 /**
- * Ends every process of the sandbox and removes what it made, whatever died before. Only the layers of images
- * stay. Succeeds on nothing.
- * @returns whether there was anything to take down
- * @throws {SandboxError} `left-behind`, naming what could not be removed
+ * Stops all sandbox processes and removes their resources, even after a crash. Keeps only the image layers. Does nothing if
+ * there is no sandbox.
+ * @returns whether there was anything to remove
+ * @throws {SandboxError} `left-behind`, listing what could not be removed
  */
 export async function down({ home = sandboxHome(), signal }: DownOptions = {}): Promise<boolean> {
   if (!existsSync(home)) return false;
@@ -37,18 +37,18 @@ export async function down({ home = sandboxHome(), signal }: DownOptions = {}): 
   return taken;
 }
 
-/** The same for a caller that holds the lock. */
+/** Like `down`, for a caller that already holds the lock. */
 export async function takeDown(home: string): Promise<boolean> {
   const state = readState(home);
   const index = state?.addresses.index ?? reservedIndex(home);
   const traces = { home, index, instances: instancesOf(home) };
   const found = state !== undefined || (await findLeftovers(traces)).length > 0;
-  // The last started first: workers before what they talk to, the front before its emulator.
+  // Reverse start order: Temporal workers stop before their dependencies, and the proxy before its emulator.
   for (const running of state?.processes.toReversed() ?? []) await endProcesses([running], GRACE_MS);
   await removeResources(home, index);
   const strays = markedProcesses(home);
   if (strays.length > 0) {
-    // They may have made something anew meanwhile.
+    // Stray processes may have recreated resources in the meantime.
     await endProcesses(strays, GRACE_MS);
     await removeResources(home, index);
   }
@@ -56,7 +56,7 @@ export async function takeDown(home: string): Promise<boolean> {
   if (left.length > 0) {
     throw new SandboxError(
       'left-behind',
-      `Cannot take down the sandbox in "${home}": left are ${left.join(', ')}`,
+      `Cannot take down the sandbox in "${home}": could not remove ${left.join(', ')}`,
     );
   }
   for (const entry of readdirSync(home)) {

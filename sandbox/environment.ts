@@ -1,4 +1,4 @@
-/** What an environment's account holds before its first zone: store, parent of the zones' domains, roles of workers. */
+/** Creates what an account needs before its first zone: the zone store, the parent hosted zone and the worker roles. */
 import { CreateHostedZoneCommand, Route53Client } from '@aws-sdk/client-route-53';
 import { CreateBucketCommand, PutBucketVersioningCommand, S3Client } from '@aws-sdk/client-s3';
 import type { SandboxState } from './state.ts';

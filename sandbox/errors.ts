@@ -1,4 +1,4 @@
-/** Why the sandbox cannot do what it was asked for. */
+/** The reasons why a sandbox command can fail. */
 export type SandboxErrorCode =
   | 'not-linux'
   | 'not-root'
@@ -10,18 +10,18 @@ export type SandboxErrorCode =
   | 'start-failed'
   | 'left-behind';
 
-/** Nothing was started with these, so the exit code is that of bad input. */
-const AFTER_THE_START: readonly SandboxErrorCode[] = ['start-failed', 'left-behind'];
+/** Failures that occur after something was started. All others exit with the code for invalid input. */
+const RUNTIME_FAILURES: readonly SandboxErrorCode[] = ['start-failed', 'left-behind'];
 
 export class SandboxError extends Error {
   override readonly name = 'SandboxError';
   readonly code: SandboxErrorCode;
-  /** 2 where nothing was started, else 1. */
+  /** 2 if nothing was started, otherwise 1. */
   readonly exitCode: 1 | 2;
 
   constructor(code: SandboxErrorCode, message: string, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause });
     this.code = code;
-    this.exitCode = AFTER_THE_START.includes(code) ? 1 : 2;
+    this.exitCode = RUNTIME_FAILURES.includes(code) ? 1 : 2;
   }
 }

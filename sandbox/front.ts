@@ -1,4 +1,7 @@
-/** The front as a process: network, machines, metadata and DNS of one sandbox. Usage: `node front.ts <home>`. */
+/**
+ * The process that runs a sandbox's AWS API proxy, network, machines, metadata service and DNS.
+ * Its only argument is the sandbox's state folder.
+ */
 import { join } from 'node:path';
 import { cacheRoot } from '../toolchain/cache-folder.ts';
 import { obtain } from '../toolchain/index.ts';
@@ -21,10 +24,10 @@ import { readFrontSettings, readState, type FrontSettings, type SandboxState } f
 
 const home = process.argv[2];
 if (home === undefined)
-  throw new Error('Cannot start the front: expected the folder of a sandbox as argument');
+  throw new Error("Cannot start the AWS API proxy: expected the sandbox's state folder as the argument");
 
 const closers: Array<() => Promise<void>> = [];
-/** Last opened, first closed; the rest is closed also when one fails. */
+/** Closes everything in reverse order, continuing after errors. */
 const close = async (): Promise<void> => {
   for (const each of closers.splice(0).reverse())
     await each().catch((error: unknown) => console.error(error));
@@ -47,40 +50,40 @@ try {
 async function open(folder: string): Promise<void> {
   const state = readState(folder);
   if (state === undefined)
-    throw new Error(`Cannot start the front: expected "${join(folder, 'sandbox.json')}"`);
+    throw new Error(`Cannot start the AWS API proxy: "${join(folder, 'sandbox.json')}" is missing`);
   const settings = readFrontSettings(folder);
   const network = await openSandboxNetwork(state);
   const machines = await openMachines({ home: folder, network });
   closers.push(() => machines.destroy());
-  const front = await openFront(frontOptions(folder, state, settings, network, machines));
-  closers.push(() => front.close());
-  const metadata = await openMetadata({ network, source: front.metadata });
+  const proxy = await openFront(proxyOptions(folder, state, settings, network, machines));
+  closers.push(() => proxy.close());
+  const metadata = await openMetadata({ network, source: proxy.metadata });
   closers.push(() => metadata.close());
   const dns = await openDns({
     home: folder,
     namespace: network.internetNamespace(),
-    route53: front.route53,
+    route53: proxy.route53,
     coredns: await obtain('coredns'),
     unbound: await obtain('unbound'),
     domains: [state.environmentDomain],
     resolver: state.addresses.resolver,
   });
   closers.push(() => dns.close());
-  front.onDomain(async (domain) => dns.register(domain));
+  proxy.onDomain(async (domain) => dns.register(domain));
   const image = await obtainSourceImage({
     baseRootTar: await obtain('base-root'),
     cache: cacheRoot(),
     awsEndpoint: `http://${AWS_SERVICE_ADDRESS}`,
     temporal: `${TEMPORAL_SERVICE_ADDRESS}:7233`,
   });
-  // The second name is of the form that Debian's images have, so that a context without `sourceImage` finds it.
+  // The second name follows Debian's AMI naming, so a context without `sourceImage` finds the image.
   for (const name of [state.sourceImageName, 'debian-12-amd64-20260101-0001'])
-    front.registerSourceImage(name, image);
-  // Whoever waits for the front finds everything there once it answers.
-  for (const { host, port } of settings.listen) await front.listen(host, port);
+    proxy.registerSourceImage(name, image);
+  // Listen last, so that everything is ready once the health check succeeds.
+  for (const { host, port } of settings.listen) await proxy.listen(host, port);
 }
 
-/** Machines reach Temporal by the zone proxy only. */
+/** Machines reach Temporal only through the zone proxy. */
 async function openSandboxNetwork(state: SandboxState): Promise<ObservableNetwork> {
   const { addresses } = state;
   const endpoint = new URL(state.awsEndpoint);
@@ -92,7 +95,7 @@ async function openSandboxNetwork(state: SandboxState): Promise<ObservableNetwor
   return network;
 }
 
-function frontOptions(
+function proxyOptions(
   folder: string,
   { region, accountId, addresses, accessKeyId, secretAccessKey }: SandboxState,
   { aws, speed, motoUrl, s3Url, s3RootAccessKey, s3RootSecretKey }: FrontSettings,

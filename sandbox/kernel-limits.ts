@@ -1,12 +1,12 @@
-/** What the kernel allows the computer as a whole, which machines of a sandbox share with everything else on it. */
+/** Raises and restores host-wide kernel settings, which sandbox machines share with everything else on the host. */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
-/** The usual 128 are used up by a dozen machines; then no kubelet starts: "inotify_init: too many open files". */
+/** A dozen machines exhaust the default of 128, and kubelets then fail with "inotify_init: too many open files". */
 const WANTED: Readonly<Record<string, number>> = { 'fs/inotify/max_user_instances': 8_192 };
 
-/** Kubelets take the kernel for their own and set these: the computer would restart ten seconds after an oops. */
-const BY_KUBELETS = [
+/** Kubelets change these on the shared kernel. Unless restored, the host would reboot ten seconds after an oops. */
+const SET_BY_KUBELETS = [
   'kernel/panic',
   'kernel/panic_on_oops',
   'vm/overcommit_memory',
@@ -15,31 +15,31 @@ const BY_KUBELETS = [
   'kernel/keys/root_maxbytes',
 ];
 
-const KEPT = '/run/zonewright/kernel.json';
+const SAVED_SETTINGS_FILE = '/run/zonewright/kernel.json';
 
-/** Raises limits that are lower than wanted, and notes how all was. Where that is not allowed they stay as they are. */
-export function raiseKernelLimits(folder = '/proc/sys', kept = KEPT): void {
-  const names = [...Object.keys(WANTED), ...BY_KUBELETS];
+/** Saves the current settings and raises the limits that are too low. Limits that are not writable are left as is. */
+export function raiseKernelLimits(folder = '/proc/sys', savedFile = SAVED_SETTINGS_FILE): void {
+  const names = [...Object.keys(WANTED), ...SET_BY_KUBELETS];
   const found = names.flatMap((name) => {
     const value = read(`${folder}/${name}`);
     return value === undefined ? [] : [[name, value]];
   });
-  // The first sandbox found them as they were.
-  if (!existsSync(kept)) {
-    mkdirSync(dirname(kept), { recursive: true });
-    writeFileSync(kept, JSON.stringify(Object.fromEntries(found)));
+  // Only the first sandbox sees the original values.
+  if (!existsSync(savedFile)) {
+    mkdirSync(dirname(savedFile), { recursive: true });
+    writeFileSync(savedFile, JSON.stringify(Object.fromEntries(found)));
   }
   for (const [name, wanted] of Object.entries(WANTED))
     if (Number(read(`${folder}/${name}`) ?? Infinity) < wanted) write(`${folder}/${name}`, String(wanted));
 }
 
-/** Sets everything as it was before the first sandbox; called when the last one is gone. */
-export function restoreKernelLimits(folder = '/proc/sys', kept = KEPT): void {
-  if (!existsSync(kept)) return;
-  const found = JSON.parse(readFileSync(kept, 'utf8')) as Record<string, string>;
+/** Restores the settings that the first sandbox saved. Called when the last sandbox is taken down. */
+export function restoreKernelLimits(folder = '/proc/sys', savedFile = SAVED_SETTINGS_FILE): void {
+  if (!existsSync(savedFile)) return;
+  const found = JSON.parse(readFileSync(savedFile, 'utf8')) as Record<string, string>;
   for (const [name, value] of Object.entries(found))
     if (read(`${folder}/${name}`) !== value) write(`${folder}/${name}`, value);
-  rmSync(kept);
+  rmSync(savedFile);
 }
 
 const read = (path: string): string | undefined =>

@@ -1,4 +1,4 @@
-/** Starts one service as a process of its own session that lives on after its starter, and waits until it answers. */
+/** Starts a service as a detached process that outlives its parent, and waits until it is ready. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync } from 'node:fs';
@@ -16,7 +16,7 @@ export async function launch(service: Service, context: ServiceContext): Promise
   const { command, args, env = {}, listens = [] } = service.launch(context);
   const log = join(logFolder(context.home), `${service.name}.log`);
   mkdirSync(logFolder(context.home), { recursive: true });
-  // What a process said before it died stays beside what its successor says.
+  // Keep the previous process's log, which may explain why it died.
   if (existsSync(log)) renameSync(log, `${log}.1`);
   const output = openSync(log, 'a', 0o600);
   try {
@@ -29,7 +29,7 @@ export async function launch(service: Service, context: ServiceContext): Promise
     await once(child, 'spawn');
     child.unref();
     const identity = child.pid === undefined ? undefined : identityOf(child.pid);
-    if (!identity) throw startFailed(service, log, 'it ended at once');
+    if (!identity) throw startFailed(service, log, 'it exited immediately');
     return { name: service.name, ...identity, log, listens, outlived: service.outlived === true };
   } catch (error) {
     if (error instanceof SandboxError) throw error;
@@ -39,7 +39,7 @@ export async function launch(service: Service, context: ServiceContext): Promise
   }
 }
 
-/** @throws {SandboxError} `start-failed` with the end of its log, when it ends or stays silent for too long */
+/** @throws {SandboxError} `start-failed` with the tail of the log, if the service exits or is not ready in time */
 export async function waitUntilReady(
   service: Service,
   running: SandboxProcess,
@@ -49,10 +49,10 @@ export async function waitUntilReady(
   const deadline = performance.now() + service.readyTimeoutMs;
   for (;;) {
     signal?.throwIfAborted();
-    if (!isAlive(running)) throw startFailed(service, running.log, 'it ended');
+    if (!isAlive(running)) throw startFailed(service, running.log, 'it exited');
     if (!service.ready || (await service.ready(context))) return;
     if (performance.now() > deadline) {
-      throw startFailed(service, running.log, `it did not answer within ${service.readyTimeoutMs / 1_000} s`);
+      throw startFailed(service, running.log, `it was not ready within ${service.readyTimeoutMs / 1_000} s`);
     }
     await sleep(POLL_MS);
   }

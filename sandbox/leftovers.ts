@@ -1,4 +1,4 @@
-/** What of a sandbox is left on the computer, asked of the kernel and not of the sandbox's own records. */
+/** Finds sandbox resources that remain on the host, by querying the kernel instead of trusting the state file. */
 import { existsSync, readFileSync } from 'node:fs';
 import { instancesWithCgroups } from './machines/cgroups.ts';
 import { machinesFolder } from './machines/disk.ts';
@@ -10,13 +10,13 @@ import { markedProcesses } from './processes.ts';
 
 export interface SandboxTraces {
   readonly home: string;
-  /** Absent when the sandbox never got one. */
+  /** Undefined if the sandbox never reserved an index. */
   readonly index: number | undefined;
-  /** Instances that it had, whose cgroups carry their ids. */
+  /** Ids of the sandbox's instances, which appear in their cgroup names. */
   readonly instances: readonly string[];
 }
 
-/** One line for each thing that is left; empty when there is nothing. */
+/** Returns one description per leftover resource. */
 export async function findLeftovers({ home, index, instances }: SandboxTraces): Promise<string[]> {
   const cgroups = instancesWithCgroups().filter((id) => instances.includes(id));
   return [
@@ -28,7 +28,7 @@ export async function findLeftovers({ home, index, instances }: SandboxTraces): 
   ];
 }
 
-/** Its own processes carry its mark; what runs in its machines has an environment of its own, but its disk for a root. */
+/** Service processes have a marker environment variable. Processes in machines do not, so match their root mount. */
 function processesOf(home: string): number[] {
   const machines = machinesFolder(home);
   const marked = markedProcesses(home).map(({ pid }) => pid);
@@ -52,6 +52,6 @@ function mountsBelow(folder: string): string[] {
     .filter((point) => point.startsWith(`${folder}/`));
 }
 
-/** The kernel writes blanks in paths as `\040`. */
+/** The kernel escapes spaces in paths as `\040`. */
 const unescapeMount = (path: string): string =>
   path.replace(/\\(\d{3})/g, (_match, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));

@@ -1,6 +1,6 @@
 /**
- * The recursive resolver of machines: it knows the sandbox's root only, and forgets within seconds, so that a new
- * delegation is seen when it is made.
+ * Runs the recursive resolver for machines. It uses only the sandbox's root server and caches for at most two seconds, so
+ * new delegations take effect almost immediately.
  */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -45,7 +45,7 @@ export async function startResolver(
   return server;
 }
 
-/** Private hosted zones, each for who asks through the router of its VPC. Of weighted records all are answered, in any order. */
+/** One unbound view per VPC, holding its private hosted zones. All weighted records are returned, in any order. */
 function viewsOf(zones: readonly HostedZone[]): string {
   const views = [...Map.groupBy(zones, ({ vpc }) => vpc?.id)].flatMap(([vpcId, own]) => {
     if (vpcId === undefined) return [];

@@ -1,43 +1,43 @@
-/** Which of several weighted records is answered: another one every moment, and none whose endpoint is ill. */
+/** Simulates Route 53 weighted routing by periodically picking a healthy record from each weighted set. */
 import { checksOf, probe } from '../aws/route53/health-checks.ts';
 import type { HealthCheck, RecordSet, ZoneStore } from '../aws/route53/store.ts';
 
-/** Route 53 draws for each question; name servers that read files do so every now and then. */
+/** Route 53 picks a record per query. The sandbox's name servers read zone files, so it picks once per interval. */
 const DRAW_MS = 1_000;
 
 const weightOf = ({ weighted }: RecordSet): number => weighted?.weight ?? 0;
 
 /**
- * Draws one by weight among those that are healthy; where none of these has any weight, among the healthy ones, and where all
- * are ill, among all.
+ * Picks a healthy record at random, by weight. If all healthy records have weight 0, they are equally likely. If no record
+ * is healthy, all records are candidates.
  * https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/health-checks-how-route-53-chooses-records.html
  *
- * @param drawn a number from 0 to 1
+ * @param random a number from 0 to 1
  */
 export function answeredOf(
   records: readonly RecordSet[],
   checks: readonly Pick<HealthCheck, 'id' | 'isHealthy'>[],
-  drawn: number,
+  random: number,
 ): RecordSet {
-  const isIll = ({ weighted }: RecordSet) =>
+  const isUnhealthy = ({ weighted }: RecordSet) =>
     checks.some(({ id, isHealthy }) => id === weighted?.healthCheckId && !isHealthy);
-  const healthy = records.filter((record) => !isIll(record));
+  const healthy = records.filter((record) => !isUnhealthy(record));
   const among = healthy.length > 0 ? healthy : records;
   const heavy = among.filter((record) => weightOf(record) > 0);
   const wanted = heavy.length > 0 ? heavy : among;
   const weights = wanted.map((record) => weightOf(record) || 1);
-  let left = drawn * weights.reduce((sum, weight) => sum + weight, 0);
+  let left = random * weights.reduce((sum, weight) => sum + weight, 0);
   const at = weights.findIndex((weight) => (left -= weight) < 0);
   return wanted.at(at) as RecordSet;
 }
 
-/** Looks after endpoints and draws anew, for as long as there is anything to draw. */
+/** Runs the health checks and triggers a new pick every interval while any weighted records exist. */
 export class Weights {
   readonly #store: ZoneStore;
   readonly #timer: NodeJS.Timeout;
   readonly #probed = new Map<string, number>();
 
-  /** @param redraw called when something else may be answered from now on */
+  /** @param redraw called when the served records should be picked again */
   constructor(store: ZoneStore, redraw: () => void) {
     this.#store = store;
     this.#timer = setInterval(() => {

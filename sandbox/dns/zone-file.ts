@@ -1,8 +1,8 @@
-/** What the name servers serve, as text: a file per hosted zone, one for the root, and CoreDNS's own configuration. */
+/** Renders the name servers' files: a zone file per public hosted zone, one for the root, and the Corefile. */
 import type { DelegationSet, HostedZone, RecordSet } from '../aws/route53/store.ts';
 import { ROOT_NAME_SERVER_ADDRESS } from '../network/model.ts';
 
-/** Of weighted records of one name and type, the one that is answered at this moment. */
+/** Picks the record to serve from a set of weighted records with the same name and type. */
 export type Choose = (records: readonly RecordSet[]) => RecordSet;
 
 export interface ServedZones {
@@ -13,7 +13,7 @@ export interface ServedZones {
   readonly domains: readonly string[];
 }
 
-/** Name of each file and what it holds; `Corefile` is CoreDNS's configuration. */
+/** Returns file contents by file name. `Corefile` is the CoreDNS configuration. */
 export function renderFiles(served: ServedZones, folder: string): Map<string, string> {
   const publicZones = served.zones.filter((zone) => zone.vpc === undefined);
   const files = new Map([
@@ -33,7 +33,7 @@ function renderCorefile(zones: readonly HostedZone[], folder: string): string {
   ].join('');
 }
 
-/** The root knows the registered domains that have a hosted zone, and where every name server is. */
+/** The root zone: delegations for registered domains that have a hosted zone, and every name server's address. */
 function renderRoot({ zones, sets, domains }: ServedZones): string {
   const delegated = domains.flatMap(
     (domain) => zones.find((zone) => zone.name === domain && zone.vpc === undefined) ?? [],
@@ -54,16 +54,16 @@ function renderRoot({ zones, sets, domains }: ServedZones): string {
 }
 
 function renderZone(zone: HostedZone, zones: readonly HostedZone[], choose: Choose): string {
-  // A start of authority comes first.
   const weighted = Map.groupBy(
     zone.records.filter((record) => record.weighted),
     ({ name, type }) => `${name} ${type}`,
   );
-  const answered = [
+  const served = [
     ...zone.records.filter((record) => !record.weighted),
     ...[...weighted.values()].map(choose),
   ];
-  const ordered = answered.toSorted((a, b) => Number(b.type === 'SOA') - Number(a.type === 'SOA'));
+  // The SOA record must come first.
+  const ordered = served.toSorted((a, b) => Number(b.type === 'SOA') - Number(a.type === 'SOA'));
   return `${ordered.flatMap((record) => renderRecord(zone, record, zones)).join('\n')}\n`;
 }
 
@@ -71,10 +71,10 @@ function renderRecord(zone: HostedZone, record: RecordSet, zones: readonly Hoste
   const name = record.name.replaceAll(String.raw`\052`, '*');
   if (record.alias !== undefined) {
     const target = zones.find(({ id }) => id === record.alias?.zoneId) ?? zone;
-    const aimed = target.records.find(
+    const aliased = target.records.find(
       (each) => each.name === record.alias?.name && each.type === record.type,
     );
-    return (aimed?.values ?? []).map((value) => `${name} ${aimed?.ttl ?? 60} IN ${record.type} ${value}`);
+    return (aliased?.values ?? []).map((value) => `${name} ${aliased?.ttl ?? 60} IN ${record.type} ${value}`);
   }
   const values =
     record.type === 'SOA' ? record.values.map((value) => withSerial(value, zone.serial)) : record.values;
@@ -85,7 +85,7 @@ function renderRecord(zone: HostedZone, record: RecordSet, zones: readonly Hoste
 const NAMING = new Set(['NS', 'CNAME', 'PTR', 'MX', 'SRV']);
 
 /**
- * Route 53 takes names in values as fully qualified, with or without the last dot; a zone file does not.
+ * Route 53 treats names in record values as fully qualified even without a trailing dot. A zone file needs the dot.
  * https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DomainNameFormat.html
  */
 const qualified = (type: string, value: string): string =>

@@ -1,27 +1,27 @@
-/** Steady load over HTTP that hides nothing: nothing is tried again, and each request that fails is counted by its error. */
+/** Generates steady HTTP load. Requests are never retried, and every failure is counted by its error. */
 import { Agent, request } from 'node:http';
 import { Agent as TlsAgent, request as requestTls } from 'node:https';
 import type { LookupFunction } from 'node:net';
 
 export interface LoadOptions {
   readonly url: string;
-  /** Host header, where it is not the URL's. */
+  /** Host header. Default: the URL's host. */
   readonly host?: string;
-  /** Certificate, PEM, by which the server is known, where the URL is https. */
+  /** PEM CA certificate that verifies the server of an https URL. */
   readonly ca?: string;
-  /** How its name is found; as the computer does it without. Asked for each connection. */
+  /** DNS lookup, called for each connection. Default: the host's resolver. */
   readonly lookup?: LookupFunction;
-  /** Requests each second, sent on time whether earlier ones were answered or not. */
+  /** Requests per second, sent on schedule even if earlier ones are still pending. */
   readonly rate: number;
-  /** Connections are kept and used again, or each request has its own. */
+  /** Whether to reuse connections instead of opening one per request. */
   readonly keepAlive: boolean;
-  /** Milliseconds after which a request has failed; default 10 s. */
+  /** Request timeout. Default: 10 s. */
   readonly timeoutMs?: number;
 }
 
 export interface Failure {
   readonly error: string;
-  /** When it was asked, and when it failed: milliseconds from the beginning. */
+  /** When the request was sent and when it failed, in milliseconds since the load started. */
   readonly sentMs: number;
   readonly atMs: number;
 }
@@ -30,29 +30,29 @@ export interface LoadReport {
   readonly sent: number;
   readonly succeeded: number;
   readonly failed: number;
-  /** How often each error was met: `ECONNRESET`, `status 503` … */
+  /** Counts by error, such as `ECONNRESET` or `status 503`. */
   readonly errors: Readonly<Record<string, number>>;
-  /** The first thousand. */
+  /** The first 1,000 failures. */
   readonly failures: readonly Failure[];
-  /** How often each body was answered, by its first line. */
+  /** Counts of successful responses, by the first line of the body. */
   readonly answers: Readonly<Record<string, number>>;
-  /** Milliseconds: median, 99th percentile and slowest of what succeeded. */
+  /** Median, 99th percentile and maximum latency of successful requests, in milliseconds. */
   readonly latency: { readonly p50: number; readonly p99: number; readonly max: number };
   readonly seconds: number;
 }
 
 export interface Load {
   report(): LoadReport;
-  /** Sends nothing more, and waits for what is under way. */
+  /** Stops sending and waits for in-flight requests. */
   stop(): Promise<LoadReport>;
 }
 
 const TICK_MS = 5;
-/** The router closes a connection that was idle for ten seconds; a request that is sent in that moment has no answer. */
+/** Below the router's 10 s idle timeout. A request sent just as the router closes the connection would be lost. */
 const IDLE_MS = 5_000;
 
 export function startLoad(options: LoadOptions): Load {
-  const run = new Running(options);
+  const run = new LoadRun(options);
   const timer = setInterval(() => run.catchUp(), TICK_MS);
   return {
     report: () => run.report(),
@@ -64,11 +64,11 @@ export function startLoad(options: LoadOptions): Load {
   };
 }
 
-class Running {
+class LoadRun {
   readonly #options: LoadOptions;
   readonly #agent: Agent;
   readonly #began = performance.now();
-  readonly #under = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   readonly #errors = new Map<string, number>();
   readonly #answers = new Map<string, number>();
   readonly #failures: Failure[] = [];
@@ -82,25 +82,25 @@ class Running {
     this.#agent = ca === undefined ? new Agent(kept) : new TlsAgent({ ...kept, ca });
   }
 
-  /** Sends what is due by now. */
+  /** Sends all requests that are due. */
   catchUp(): void {
     const due = Math.floor(((performance.now() - this.#began) / 1_000) * this.#options.rate);
     while (this.#sent < due) {
       this.#sent += 1;
-      const one = this.#one().finally(() => this.#under.delete(one));
-      this.#under.add(one);
+      const one = this.#one().finally(() => this.#inFlight.delete(one));
+      this.#inFlight.add(one);
     }
   }
 
   async settled(): Promise<void> {
-    await Promise.all(this.#under);
+    await Promise.all(this.#inFlight);
     this.#agent.destroy();
   }
 
   async #one(): Promise<void> {
     const began = performance.now();
     try {
-      const body = await this.#ask();
+      const body = await this.#request();
       this.#latencies.push(performance.now() - began);
       count(this.#answers, body.split('\n')[0] ?? '');
     } catch (error) {
@@ -113,7 +113,7 @@ class Running {
 
   #sinceBegan = (at = performance.now()): number => Math.round(at - this.#began);
 
-  #ask(): Promise<string> {
+  #request(): Promise<string> {
     const { url, host, ca, lookup, timeoutMs = 10_000 } = this.#options;
     return new Promise((resolve, reject) => {
       const call = (ca === undefined ? request : requestTls)(
@@ -123,15 +123,15 @@ class Running {
           headers: host === undefined ? {} : { host },
           ...(lookup === undefined ? {} : { lookup }),
         },
-        (answer) => {
+        (response) => {
           let text = '';
-          answer.setEncoding('utf8');
-          answer.on('data', (part: string) => (text += part));
-          answer.on('error', reject);
-          answer.on('end', () => {
-            if (!answer.complete) reject(new Error('cut short'));
-            else if (answer.statusCode === 200) resolve(text);
-            else reject(new Error(`status ${answer.statusCode}`));
+          response.setEncoding('utf8');
+          response.on('data', (part: string) => (text += part));
+          response.on('error', reject);
+          response.on('end', () => {
+            if (!response.complete) reject(new Error('cut short'));
+            else if (response.statusCode === 200) resolve(text);
+            else reject(new Error(`status ${response.statusCode}`));
           });
         },
       );

@@ -1,6 +1,6 @@
 import type { LoadReport } from './load.ts';
 
-/** Counts of all; the latencies are those of the slowest. */
+/** Adds up the reports' counts. Latencies come from the report with the highest p99. */
 export function together(reports: readonly LoadReport[]): LoadReport | undefined {
   return reports.reduce<LoadReport | undefined>((sum, one) => {
     if (sum === undefined) return one;

@@ -1,4 +1,4 @@
-/** A cgroup per machine in every hierarchy of the computer: what the machine's containers make lies below it. */
+/** Gives each machine a cgroup in every hierarchy of the host. Its containers' cgroups are nested inside. */
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,14 +15,14 @@ function hierarchies(): readonly string[] {
     );
 }
 
-/** Makes the machine's cgroups and returns their folders; a process joins one by writing itself to `cgroup.procs`. */
+/** Creates the machine's cgroups and returns their folders. A process joins one through `cgroup.procs`. */
 export function makeCgroups(instanceId: string): readonly string[] {
   return hierarchies().flatMap((root) => {
     const folder = join(root, cgroupName(instanceId));
     try {
       mkdirSync(folder, { recursive: true });
     } catch (error) {
-      // A hierarchy may be mounted read-only (inside a container); machines then stay where they are started.
+      // Inside a container, a hierarchy may be read-only. Machines then stay in their parent's cgroup.
       if ((error as NodeJS.ErrnoException).code === 'EROFS') return [];
       throw error;
     }
@@ -31,7 +31,7 @@ export function makeCgroups(instanceId: string): readonly string[] {
   });
 }
 
-/** A new cpuset of version 1 is empty, and takes no process before it is filled. */
+/** A new cgroup v1 cpuset is empty and accepts no processes until CPUs and memory nodes are assigned. */
 function inheritCpus(root: string, folder: string): void {
   for (const file of ['cpuset.cpus', 'cpuset.mems']) {
     if (existsSync(join(folder, 'cgroup.controllers')) || !existsSync(join(folder, file))) continue;
@@ -39,14 +39,14 @@ function inheritCpus(root: string, folder: string): void {
   }
 }
 
-/** A process that was just killed leaves its cgroup a moment later; on a busy computer it has to come to its turn first. */
-const LEAVING_MS = 30_000;
+/** A killed process leaves its cgroup only when it is next scheduled, which can take a while on a busy host. */
+const REMOVE_TIMEOUT_MS = 30_000;
 
-/** Removes the machine's cgroups and all below them, once no process is left in them. */
+/** Removes the machine's cgroups recursively, waiting until they contain no processes. */
 export async function removeCgroups(instanceId: string): Promise<void> {
   for (const root of hierarchies()) {
     const folder = join(root, cgroupName(instanceId));
-    const deadline = Date.now() + LEAVING_MS;
+    const deadline = Date.now() + REMOVE_TIMEOUT_MS;
     while (existsSync(folder)) {
       try {
         removeTree(folder);
@@ -65,7 +65,7 @@ function removeTree(folder: string): void {
   rmdirSync(folder);
 }
 
-/** Instances that have a cgroup on this computer, of whichever sandbox. */
+/** Ids of the instances that have a cgroup on this host, across all sandboxes. */
 export function instancesWithCgroups(): readonly string[] {
   const prefix = cgroupName('');
   const names = hierarchies().flatMap((root) => readdirSync(root).filter((name) => name.startsWith(prefix)));

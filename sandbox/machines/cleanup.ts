@@ -1,4 +1,4 @@
-/** Finds and removes what machines of a sandbox left on the computer, by what the kernel and their folders say. */
+/** Removes what a sandbox's machines left on the host, based on kernel state and the machine folders. */
 import { existsSync, readFileSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,8 +12,8 @@ import { volumesFolder } from './volumes.ts';
 import { eventually, initOf, killNow, managersOf, processesRootedBelow, startTicks } from './processes.ts';
 
 /**
- * Removes every process, mount, cgroup, disk, namespace and link of the sandbox in `home`, also when its owner was
- * killed. Succeeds on nothing. `index` is the sandbox's; by default what its state file says.
+ * Removes every process, mount, cgroup, disk, namespace and link of the sandbox in `home`, even if its proxy process was
+ * killed. Idempotent. `index` defaults to the one in the state file.
  */
 export async function destroySandboxResources(
   home: string,
@@ -25,7 +25,7 @@ export async function destroySandboxResources(
   if (index !== undefined) await destroyNetwork(index);
 }
 
-/** Kills every machine of a sandbox and removes disks and cgroups. Succeeds on nothing. */
+/** Kills all machines of a sandbox and removes their disks and cgroups. Idempotent. */
 export async function removeMachines(home: string): Promise<void> {
   const folder = machinesFolder(home);
   if (!existsSync(folder)) return;
@@ -45,21 +45,21 @@ async function killMachines(home: string, instances: readonly string[]): Promise
       ...processesRootedBelow(folder),
     ]),
   ];
-  // A machine that is just starting may appear after the first look.
+  // Repeat, because a machine that is still starting may appear after the first scan.
   const gone = await eventually(10_000, () => {
     const pids = left();
-    // First the machines' own first processes, or killing the managers would orphan them.
+    // Kill each machine's PID 1 first. Killing systemd-nspawn first would orphan it.
     killNow(pids.map((pid) => initOf(pid)).filter((pid) => pid !== undefined));
     killNow(pids);
     return pids.length === 0;
   });
   if (!gone)
     throw new MachineError(
-      `Cannot end machines below "${folder}": expected processes ${left().join(', ')} to die`,
+      `Cannot stop the machines in "${folder}": processes ${left().join(', ')} survived SIGKILL`,
     );
 }
 
-/** The manager that the last boot of an instance wrote down, if it is still that process. */
+/** The systemd-nspawn pid recorded at the instance's last boot, if that process is still running. */
 function recordedProcess(home: string, instanceId: string): number[] {
   const path = diskOf(home, instanceId).record;
   if (!existsSync(path)) return [];
@@ -67,7 +67,7 @@ function recordedProcess(home: string, instanceId: string): number[] {
   return record !== undefined && startTicks(record.pid) === record.startTicks ? [record.pid] : [];
 }
 
-/** The record may be cut short by the same kill; the other ways of looking find the process then. */
+/** A kill may have truncated the record. The scans of /proc find the process in that case. */
 function parseRecord(text: string): { readonly pid: number; readonly startTicks: string } | undefined {
   try {
     return JSON.parse(text) as { pid: number; startTicks: string };

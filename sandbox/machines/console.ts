@@ -1,12 +1,12 @@
-/** What a machine wrote to its console since its last boot. */
+/** Reads a machine's console output since its last boot. */
 import { existsSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { Disk } from './disk.ts';
 
-/** EC2 keeps this much of a console. */
+/** EC2 keeps only the last 64 KiB of console output. */
 const CONSOLE_BYTES = 64 * 1024;
 
-/** The end of the console; empty before the first boot. */
+/** Returns the tail of the console log, or an empty string before the first boot. */
 export async function readConsole(disk: Disk): Promise<string> {
   if (!existsSync(disk.console)) return '';
   // Not `await using`: Node 22 cannot parse it.

@@ -1,11 +1,11 @@
 /**
- * What tells a machine of the sandbox from one on EC2, which has a kernel of its own: everything that its source image
- * holds beside Debian's packages, and why. The text of files is below `container/`.
+ * Lists every change to Debian in the sandbox's source image, with the reason. They are needed because a sandbox machine is
+ * a container, while an EC2 instance has its own kernel. The file contents are in `container/`.
  */
 
 interface Difference {
   readonly why: string;
-  /** Files put in the place of Debian's own, or added. */
+  /** Files that are added or that replace Debian's. */
   readonly files?: readonly string[];
   /** Symbolic links, and what they point to. */
   readonly links?: Readonly<Record<string, string>>;
@@ -14,10 +14,10 @@ interface Difference {
 
 export const DIFFERENCES: readonly Difference[] = [
   {
-    why: "EC2's DHCP hands out address and resolver; here a machine has its network before it boots",
+    why: 'On EC2, DHCP provides the address and resolver; in the sandbox, the network is configured before boot',
     files: ['etc/resolv.conf', 'etc/hosts', 'etc/hostname'],
     masked: [
-      // With a writable /sys these wait for udev for ever, and cloud-init for them.
+      // With a writable /sys, these wait for udev forever and block cloud-init.
       'systemd-networkd.service',
       'systemd-networkd.socket',
       'systemd-networkd-wait-online.service',
@@ -25,12 +25,12 @@ export const DIFFERENCES: readonly Difference[] = [
     ],
   },
   {
-    why: 'cloud-init asks no firmware inside a container: it is answered as by EC2, and has no disk or mirror to prepare',
+    why: "cloud-init does not read DMI data in a container, so a stub returns EC2's values; it has no disk or mirror to set up",
     files: ['usr/local/sbin/dmidecode', 'etc/cloud/cloud.cfg.d/90-sandbox.cfg'],
     masked: ['cloud-init-hotplugd.socket', 'cloud-init-hotplugd.service'],
   },
   {
-    why: 'Kernel, devices, clock and the limits of the whole computer are not for a machine to change',
+    why: "A machine must not change the host's kernel, devices, clock or limits",
     links: {
       'etc/sysctl.d/50-default.conf': '/dev/null',
       'etc/sysctl.d/50-pid-max.conf': '/dev/null',
@@ -69,12 +69,12 @@ export const DIFFERENCES: readonly Difference[] = [
     ],
   },
   {
-    why: 'A container has no initramfs to mount /run with noexec, and no udev to link the other names of its volumes',
+    why: 'A container has no initramfs to mount /run with noexec, and no udev to create device links for volumes',
     files: ['usr/local/lib/zonewright-sandbox/prepare-boot', 'etc/systemd/system/sandbox-boot.service'],
     links: { 'etc/systemd/system/sysinit.target.wants/sandbox-boot.service': '../sandbox-boot.service' },
   },
   {
-    why: 'Cgroups belong to the computer, of version 1 perhaps, and come read-only; pods are not confined by AppArmor',
+    why: "The host's cgroups may be v1 and are mounted read-only; pods are not confined by AppArmor",
     files: [
       'usr/local/lib/zonewright-sandbox/prepare-cgroups',
       'etc/systemd/system/sandbox-cgroups.service',
@@ -86,15 +86,15 @@ export const DIFFERENCES: readonly Difference[] = [
     },
   },
   {
-    why: 'Nothing outside can be reached, so that machines keep the container runtime of Debian',
+    why: "Machines have no internet access, so they keep Debian's container runtime",
     files: ['etc/zonewright/profile.d/container-runtime'],
   },
   {
-    why: "Connection tracking is sized for the whole computer; a machine's network namespace cannot change it",
+    why: "The conntrack table size is host-wide and cannot be changed from a machine's network namespace",
     files: ['etc/zonewright/profile.d/kube-proxy.yaml'],
   },
   {
-    why: 'Nobody logs in on a console, and chores are of machines that live for months',
+    why: 'Sandbox machines have no console logins and are too short-lived to need periodic maintenance',
     links: { 'etc/systemd/system/default.target': '/lib/systemd/system/multi-user.target' },
     masked: [
       'console-getty.service',

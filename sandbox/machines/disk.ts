@@ -1,4 +1,4 @@
-/** The disk of a machine: its own overlay layer, and a plain folder for containerd, which cannot live on an overlay. */
+/** A machine's disk: a writable overlay layer, plus a plain folder for containerd, which cannot run on overlayfs. */
 import { existsSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -10,13 +10,13 @@ const CONTAINERD = 'var/lib/containerd';
 
 export interface Disk {
   readonly folder: string;
-  /** Where the root is mounted, in the machine's own mount namespace only. */
+  /** Mount point of the root file system, visible only in the machine's mount namespace. */
   readonly root: string;
   readonly upper: string;
   readonly work: string;
   readonly containerd: string;
   readonly console: string;
-  /** What is written down about the machine, for whoever has to clean up. */
+  /** File that records the machine's process, for cleanup after a crash. */
   readonly record: string;
 }
 
@@ -36,7 +36,7 @@ export function diskOf(home: string, instanceId: string): Disk {
   };
 }
 
-/** Makes the disk's folders; at the first boot containerd gets what its image brings along. */
+/** Creates the disk's folders. On first boot, also copies containerd's data from the image. */
 export async function prepareDisk(disk: Disk, spec: MachineSpec): Promise<void> {
   for (const layer of spec.layers) {
     if (existsSync(layer)) continue;
@@ -45,26 +45,26 @@ export async function prepareDisk(disk: Disk, spec: MachineSpec): Promise<void> 
   for (const folder of [disk.root, disk.upper, disk.work]) await mkdir(folder, { recursive: true });
   if (existsSync(disk.containerd)) return;
   const source = uppermostContainerd(spec.layers);
-  // Copied from the layer, not through an overlay, which would swallow the whiteouts of container images.
+  // Copy directly from the layer. Reading through an overlay would hide the whiteouts in container images.
   if (source === undefined) await mkdir(disk.containerd, { mode: 0o711 });
   else await run('cp', ['-a', '--reflink=auto', source, disk.containerd]);
 }
 
-/** A captured layer holds all of containerd's content, so what lower ones hold does not count. */
+/** A captured layer holds containerd's complete data, so lower layers are ignored. */
 function uppermostContainerd(layers: readonly string[]): string | undefined {
   return layers.map((layer) => join(layer, CONTAINERD)).find((folder) => existsSync(folder));
 }
 
-/** Options of the overlay mount. Features that make a layer depend on those below it by more than names stay off. */
+/** Overlay mount options. Disables the features that tie a layer to specific lower layers. */
 export function overlayOptions(disk: Disk, layers: readonly string[]): string {
   return `lowerdir=${layers.join(':')},upperdir=${disk.upper},workdir=${disk.work},index=off,metacopy=off,redirect_dir=off`;
 }
 
-/** Turns the disk's own layer into `folder` by renaming; containerd's content goes along as a whole. */
+/** Moves the disk's writable layer to `folder`, including all of containerd's data. */
 export async function captureDisk(disk: Disk, folder: string): Promise<void> {
   if (existsSync(folder)) throw new MachineError(`Cannot capture into "${folder}": expected it not to exist`);
   if (!existsSync(disk.upper))
-    throw new MachineError(`Cannot capture "${disk.folder}": expected a machine that was booted`);
+    throw new MachineError(`Cannot capture "${disk.folder}": the machine has not been booted`);
   const own = join(disk.upper, CONTAINERD);
   if (existsSync(disk.containerd)) {
     await mkdir(dirname(own), { recursive: true });

@@ -1,4 +1,4 @@
-/** A machine could not be booted, stopped or captured; the message says which one and what was expected. */
+/** A machine could not be booted, stopped or captured. */
 export class MachineError extends Error {
   override readonly name = 'MachineError';
 }

@@ -1,4 +1,4 @@
-/** Starts a machine: a systemd container that finds its network ready and its image below its root. */
+/** Starts a machine as a systemd-nspawn container, with a prepared network namespace and its image as the root. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -9,15 +9,15 @@ import type { MachineSpec } from './model.ts';
 import type { BootVolumes } from './volumes.ts';
 
 /**
- * $1: the machine's cgroups, one per line; $2, $3: options and place of the root's mount; then nspawn's arguments.
- * The root is mounted in a mount namespace of the machine's own, so that it goes with its processes however they end.
+ * $1: the machine's cgroups, one per line. $2, $3: options and mount point of the root. The rest: nspawn's arguments.
+ * The root is mounted in a private mount namespace, so it is unmounted whenever the machine's processes exit.
  */
 const LAUNCH = `set -e
 printf '%s\\n' "$1" | while read -r group; do [ -z "$group" ] || echo $$ >"$group/cgroup.procs"; done
 shift
 exec unshare --mount --propagation private sh -ec 'mount -t overlay overlay -o "$1" "$2"; shift 2; exec systemd-nspawn "$@"' sh "$@"`;
 
-/** Exit status of nspawn when the machine asked to be booted again. */
+/** Exit status of nspawn when the machine requests a reboot. */
 export const REBOOT_STATUS = 133;
 
 export function launch(
@@ -40,7 +40,7 @@ export function launch(
     return spawn('sh', ['-c', LAUNCH, 'sh', ...args], {
       stdio: ['ignore', log, log],
       env: { PATH: process.env['PATH'], SYSTEMD_NSPAWN_API_VFS_WRITABLE: '1' },
-      // A session of its own: Ctrl-C at the owner's terminal is for the owner to handle.
+      // A separate session, so that Ctrl-C in the terminal reaches only the parent process.
       detached: true,
     });
   } finally {
@@ -58,7 +58,7 @@ function nspawnArguments(spec: MachineSpec, disk: Disk, namespace: string): read
     `--network-namespace-path=${namespace}`,
     `--bind=${disk.containerd}:/var/lib/containerd`,
     '--bind=/dev/kmsg',
-    // The computer's interfaces are none of its own; cloud-init stumbles over one that goes while it looks.
+    // Hide the host's interfaces. cloud-init fails if one disappears while it enumerates them.
     '--tmpfs=/sys/class/net',
     '--register=no',
     '--keep-unit',
@@ -72,7 +72,7 @@ function nspawnArguments(spec: MachineSpec, disk: Disk, namespace: string): read
   ];
 }
 
-/** What firmware would say: the same at every boot of an instance, another for each. systemd takes its machine id from it. */
+/** Stands in for the firmware UUID: unique per instance and stable across boots. systemd derives its machine id from it. */
 function machineUuid(instanceId: string): string {
   return createHash('sha256').update(instanceId).digest('hex').slice(0, 32);
 }

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Loop devices whose file lies below a folder. */
+/** Lists the loop devices whose backing file is inside a folder. */
 export function loopDevicesBelow(folder: string): string[] {
   if (!existsSync('/sys/block')) return [];
   return readdirSync('/sys/block').filter((device) => {

@@ -1,4 +1,4 @@
-/** Boots, stops and captures machines; knows of each one that runs how it ended. */
+/** Boots, stops and captures machines, and reports why a machine exited. */
 import type { ChildProcess } from 'node:child_process';
 import { rm, writeFile } from 'node:fs/promises';
 import { KeyedMutex } from '../mutex.ts';
@@ -18,12 +18,12 @@ import { Volumes } from './volumes.ts';
 const BOOT_MILLISECONDS = 20_000;
 
 export interface MachinesSettings {
-  /** Folder of the sandbox; machines live in `machines/` below it. */
+  /** The sandbox's state folder. Machines are stored in its `machines/` subfolder. */
   readonly home: string;
   readonly network: Pick<Network, 'machineNamespace' | 'setLink' | 'renewMachine'>;
 }
 
-/** Opens an empty set of machines, after removing what an earlier owner of `home` left running or on disk. */
+/** Removes any machines left in `home` by an earlier run, and returns an empty set. */
 export async function openMachines(settings: MachinesSettings): Promise<Machines> {
   await removeMachines(settings.home);
   return new SystemdMachines(settings);
@@ -33,11 +33,11 @@ class SystemdMachines implements Machines {
   readonly #settings: MachinesSettings;
   readonly #running = new Map<string, RunningMachine>();
   readonly #listeners: Array<(instanceId: string, reason: ExitReason) => void> = [];
-  /** Calls about one machine are carried out one after another. */
+  /** Serializes operations per machine. */
   readonly #order = new KeyedMutex();
   readonly #cutOff = new Set<string>();
   readonly volumes: Volumes;
-  /** Interfaces that a machine was booted with before. */
+  /** Interfaces that a machine has already booted with. */
   readonly #used = new Set<string>();
   #closed = false;
 
@@ -58,7 +58,7 @@ class SystemdMachines implements Machines {
     return this.#order.run(instanceId, async () => {
       const machine = this.#running.get(instanceId);
       if (machine === undefined)
-        throw new MachineError(`Cannot reboot machine "${instanceId}": expected it to run`);
+        throw new MachineError(`Cannot reboot machine "${instanceId}": it is not running`);
       await this.#stop(instanceId, 30);
       await this.#boot(machine.spec);
     });
@@ -68,7 +68,7 @@ class SystemdMachines implements Machines {
     return this.#order.run(instanceId, async () => {
       const machine = this.#running.get(instanceId);
       if (machine === undefined) return;
-      // Its peers must not see a connection closed politely, so the link goes first.
+      // Cut the link first, so that peers do not see connections closing cleanly.
       this.#cutOff.add(machine.spec.interfaceId);
       await this.#settings.network.setLink(machine.spec.interfaceId, false);
       await machine.kill();
@@ -120,9 +120,7 @@ class SystemdMachines implements Machines {
   async #boot(spec: MachineSpec): Promise<void> {
     if (this.#running.has(spec.instanceId)) return;
     if (this.#closed) {
-      throw new MachineError(
-        `Cannot boot machine "${spec.instanceId}": expected a sandbox that is not taken down`,
-      );
+      throw new MachineError(`Cannot boot machine "${spec.instanceId}": the sandbox is shutting down`);
     }
     const disk = this.#disk(spec.instanceId);
     await prepareDisk(disk, spec);
@@ -132,17 +130,17 @@ class SystemdMachines implements Machines {
     const machine = this.#watch(spec, child);
     const record = { instanceId: spec.instanceId, pid: machine.pid, startTicks: startTicks(machine.pid) };
     await writeFile(disk.record, JSON.stringify(record));
-    // Seen once is enough: while nspawn takes it over from a child of its own, a second look may miss it.
+    // Do not check twice: PID 1 may briefly be missed while nspawn reparents it from an intermediate child.
     const isSettled = () => child.exitCode !== null || initOf(machine.pid) !== undefined;
     if ((await eventually(BOOT_MILLISECONDS, isSettled)) && child.exitCode === null) return;
     await machine.kill();
-    const words = (await this.console(spec.instanceId)).trim();
+    const consoleOutput = (await this.console(spec.instanceId)).trim();
     throw new MachineError(
-      `Cannot boot machine "${spec.instanceId}": expected systemd to start, got: ${words}`,
+      `Cannot boot machine "${spec.instanceId}": expected systemd to start, got: ${consoleOutput}`,
     );
   }
 
-  /** A kernel that boots finds its interfaces as the network gave them, whatever ran with them before. */
+  /** Resets a reused namespace, because a freshly booted kernel has none of the previous boot's network state. */
   async #prepareNetwork(interfaceId: string): Promise<string> {
     const { network } = this.#settings;
     if (this.#used.has(interfaceId)) await network.renewMachine?.(interfaceId);
@@ -159,17 +157,17 @@ class SystemdMachines implements Machines {
 
   async #finish(machine: RunningMachine, status: number | null): Promise<void> {
     const { instanceId } = machine.spec;
-    // What cannot be removed now is removed, or complained of, together with the machine.
+    // Failures are ignored here. Removing the machine tries again and reports them.
     await removeCgroups(instanceId).catch(() => undefined);
     await this.volumes.close(instanceId).catch(() => undefined);
     this.#running.delete(instanceId);
     if (machine.expected) return;
     const reason = status === 0 ? 'poweroff' : status === REBOOT_STATUS ? 'reboot' : 'killed';
-    this.#tell(instanceId, reason);
-    if (reason === 'reboot') void this.boot(machine.spec).catch(() => this.#tell(instanceId, 'killed'));
+    this.#notifyExit(instanceId, reason);
+    if (reason === 'reboot') void this.boot(machine.spec).catch(() => this.#notifyExit(instanceId, 'killed'));
   }
 
-  #tell(instanceId: string, reason: ExitReason): void {
+  #notifyExit(instanceId: string, reason: ExitReason): void {
     for (const listener of this.#listeners) listener(instanceId, reason);
   }
 

@@ -1,43 +1,43 @@
 import type { Volumes } from './volumes.ts';
 
-/** Everything a machine needs to boot; decided by the AWS front, carried out by `Machines`. */
+/** Everything that `Machines` needs to boot a machine. Built by the AWS API proxy. */
 export interface MachineSpec {
   readonly instanceId: string;
-  /** Folders of the image's layers, uppermost first; read only. */
+  /** Folders of the image's read-only layers, top layer first. */
   readonly layers: readonly string[];
-  /** Name the machine is booted with, e.g. `ip-172-16-0-10`; cloud-init may change it. */
+  /** Initial hostname, such as `ip-172-16-0-10`. cloud-init may change it. */
   readonly hostname: string;
-  /** The interface whose namespace (`Network.machineNamespace`) the machine lives in. */
+  /** The interface in whose namespace (`Network.machineNamespace`) the machine runs. */
   readonly interfaceId: string;
 }
 
 export type ExitReason = 'poweroff' | 'reboot' | 'killed';
 
 export interface Machines {
-  /** Mounts the root over its layers and boots; resolves once the machine's process runs. Booting twice changes nothing. */
+  /** Mounts the root file system and boots. Resolves once the machine's init runs. Does nothing if already running. */
   boot(spec: MachineSpec): Promise<void>;
-  /** Asks systemd to halt, kills after `graceSeconds`; resolves when no process of the machine is left. Its disk stays. */
+  /** Asks systemd to halt and kills it after `graceSeconds`. Resolves when all processes are gone. Keeps the disk. */
   stop(instanceId: string, graceSeconds: number): Promise<void>;
   /** Halts and boots again with the same disk. */
   reboot(instanceId: string): Promise<void>;
-  /** Power cut: link down first, then SIGKILL to the machine's PID 1 and what is left of it. Its disk stays. */
+  /** Simulates a power cut: takes the link down, then sends SIGKILL to the machine's PID 1. Keeps the disk. */
   powerCut(instanceId: string): Promise<void>;
-  /** Removes the disk, mounts, cgroups and namespaces of a machine that does not run. Succeeds on nothing. */
+  /** Removes the disk, mounts, cgroups and namespaces of a stopped machine. Idempotent. */
   remove(instanceId: string): Promise<void>;
   readonly volumes: Pick<Volumes, 'attach' | 'detach' | 'remove'>;
-  /** What the machine wrote to its console since its last boot, at most the last 64 KiB as EC2 keeps it. */
+  /** Console output since the last boot. As on EC2, only the last 64 KiB. */
   console(instanceId: string): Promise<string>;
-  /** Freezes a stopped machine's own layer into `folder`, without copying; the machine can no longer boot. */
+  /** Moves a stopped machine's writable layer to `folder`. The machine can no longer boot afterwards. */
   captureLayer(instanceId: string, folder: string): Promise<void>;
   /** Machines with a running process. */
   running(): readonly string[];
-  /** Called when a machine's process ended by itself (power off, reboot or killed from outside). */
+  /** Registers a listener for exits that were not requested: power-off, reboot, or an external kill. */
   onExit(listener: (instanceId: string, reason: ExitReason) => void): void;
-  /** Stops everything and removes every mount, cgroup and loop device, also of a run that was killed. */
+  /** Stops all machines and removes every mount, cgroup and loop device, including those of a killed run. */
   destroy(): Promise<void>;
 }
 
-/** What the metadata service says about an instance; the front answers from its inventory. */
+/** The data that the metadata service serves for an instance. Supplied by the AWS API proxy. */
 export interface InstanceFacts {
   readonly instanceId: string;
   readonly imageId: string;
@@ -63,7 +63,7 @@ export interface InstanceFacts {
   readonly instanceProfile?: { readonly arn: string; readonly id: string; readonly roleName: string };
 }
 
-/** Temporary credentials of an instance's role, as `iam/security-credentials/<role>` hands them out. */
+/** Temporary credentials of an instance's role, as served at `iam/security-credentials/<role>`. */
 export interface RoleCredentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;

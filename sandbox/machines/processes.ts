@@ -1,24 +1,24 @@
-/** Looks at and ends processes of machines by what the kernel says about them, never by a name pattern. */
+/** Finds and kills machine processes through /proc, never by a name pattern. */
 import { readFileSync, readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** When a process started, in clock ticks since the computer's boot: tells a process from a later one with its pid. */
+/** A process's start time in clock ticks since host boot. Distinguishes it from a later process with the same pid. */
 export function startTicks(pid: number): string | undefined {
-  // The command's name may hold spaces and parentheses; fields are counted after its end.
+  // The command name may contain spaces and parentheses, so count fields from its closing parenthesis.
   const stat = readProc(pid, 'stat');
   const fields = stat?.slice(stat.lastIndexOf(')') + 2).split(' ') ?? [];
-  // A zombie runs no more; it only waits for its parent to look.
+  // Treat a zombie as gone: it is only waiting to be reaped.
   return fields[0] === 'Z' ? undefined : fields[19];
 }
 
-/** Every process of the computer. */
+/** The pids of all processes on the host. */
 export function allProcesses(): number[] {
   return readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
     .map(Number);
 }
 
-/** The first process of the PID namespace that a container manager with this pid runs, once there is one. */
+/** The host pid of a container's PID 1, given the pid of its systemd-nspawn. Undefined until init has started. */
 export function initOf(pid: number): number | undefined {
   const children = (readProc(pid, `task/${pid}/children`) ?? '')
     .trim()
@@ -34,7 +34,7 @@ export function initOf(pid: number): number | undefined {
   return undefined;
 }
 
-/** Processes whose root is an overlay with its upper layer below `folder`: machines, wherever else they are written down. */
+/** Processes whose root is an overlay with its upper layer in `folder`. Finds machines even without their records. */
 export function processesRootedBelow(folder: string): number[] {
   const upper = `upperdir=${folder}/`;
   return allProcesses().filter((pid) => {
@@ -43,7 +43,7 @@ export function processesRootedBelow(folder: string): number[] {
   });
 }
 
-/** Container managers that were given a root below `folder`. */
+/** The systemd-nspawn processes whose root directory is inside `folder`. */
 export function managersOf(folder: string): number[] {
   return allProcesses().filter((pid) => {
     const args = (readProc(pid, 'cmdline') ?? '').split('\0');
@@ -51,12 +51,12 @@ export function managersOf(folder: string): number[] {
   });
 }
 
-/** SIGKILL to each. */
+/** Sends SIGKILL to each process. */
 export function killNow(pids: Iterable<number>): void {
   for (const pid of pids) signal(pid, 'SIGKILL');
 }
 
-/** Signals a process; one that is gone already needs no signal. */
+/** Signals a process. Does nothing if it has already exited. */
 export function signal(pid: number | undefined, what: NodeJS.Signals | number): void {
   if (pid === undefined) return;
   try {
@@ -66,7 +66,7 @@ export function signal(pid: number | undefined, what: NodeJS.Signals | number): 
   }
 }
 
-/** Resolves to true when `condition` holds, looking every few milliseconds; false after `milliseconds`. */
+/** Polls `condition` until it holds. Resolves to false if it does not within `milliseconds`. */
 export async function eventually(milliseconds: number, condition: () => boolean): Promise<boolean> {
   const end = performance.now() + milliseconds;
   while (!condition()) {
@@ -80,7 +80,7 @@ function readProc(pid: number, file: string): string | undefined {
   try {
     return readFileSync(`/proc/${pid}/${file}`, 'utf8');
   } catch {
-    // It ended meanwhile, or is a zombie without a memory map: there is nothing to read.
+    // The process has exited, or is a zombie whose files cannot be read.
     return undefined;
   }
 }

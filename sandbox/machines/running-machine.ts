@@ -7,21 +7,21 @@ import { initOf, signal } from './processes.ts';
 /** SIGRTMIN+3: systemd halts. */
 const HALT_SIGNAL = 37;
 
-/** A machine from its boot to its end. */
+/** A booted machine, until its process exits. */
 export class RunningMachine {
   readonly spec: MachineSpec;
   readonly pid: number;
-  /** Set when the end is asked for here, so that nobody is told of it. */
+  /** True if the exit was requested, in which case exit listeners are not notified. */
   expected = false;
   readonly #ended: Promise<void>;
   #running = true;
 
-  /** @param onExit what is still to be done before the machine counts as ended */
+  /** @param onExit cleanup that must finish before the machine counts as stopped */
   constructor(spec: MachineSpec, child: ChildProcess, onExit: (status: number | null) => Promise<void>) {
     const { promise: ended, resolve } = Promise.withResolvers<void>();
     child.once('error', () => resolve());
     if (child.pid === undefined) {
-      throw new MachineError(`Cannot boot machine "${spec.instanceId}": expected to start a process`);
+      throw new MachineError(`Cannot boot machine "${spec.instanceId}": its process could not be spawned`);
     }
     this.spec = spec;
     this.pid = child.pid;
@@ -32,11 +32,11 @@ export class RunningMachine {
     });
   }
 
-  /** As by pressing the power button; when that takes too long, by pulling the plug. */
+  /** Shuts down cleanly, and kills the machine if that takes longer than `graceSeconds`. */
   async halt(graceSeconds: number): Promise<void> {
     this.expected = true;
     const end = performance.now() + graceSeconds * 1000;
-    // systemd takes note of the signal only once it is up, so it is sent until it worked; a repeat changes nothing.
+    // systemd ignores the signal early in boot, so keep sending it. Repeats are harmless.
     while (this.#running && performance.now() < end) {
       signal(initOf(this.pid), HALT_SIGNAL);
       await Promise.race([this.#ended, sleep(250)]);
@@ -44,7 +44,7 @@ export class RunningMachine {
     await this.kill();
   }
 
-  /** The machine's first process takes all others with it; its manager then ends by itself. */
+  /** Kills the machine's PID 1, which kills all its other processes. systemd-nspawn then exits by itself. */
   async kill(): Promise<void> {
     this.expected = true;
     if (this.#running) signal(initOf(this.pid) ?? this.pid, 'SIGKILL');

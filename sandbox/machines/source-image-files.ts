@@ -3,9 +3,9 @@ import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { DIFFERENCES } from './differences.ts';
 
-/** Where machines of the sandbox find its services. */
+/** The addresses at which machines reach the sandbox's services. */
 export interface SourceImageServices {
-  /** Base URL of the AWS front as machines see it, e.g. `http://198.18.255.1`. */
+  /** Base URL of the AWS API proxy as seen from a machine, such as `http://198.18.255.1`. */
   readonly awsEndpoint: string;
   /** Temporal's frontend as machines see it, e.g. `198.18.255.2:7233`. */
   readonly temporal?: string;
@@ -19,7 +19,7 @@ export interface ImageFile {
 
 const FOLDER = join(import.meta.dirname, 'container');
 
-/** Files added to the base system, or put in the place of its own. */
+/** Files that are added to the base system or replace files in it. */
 export function sourceImageFiles({ awsEndpoint, temporal }: SourceImageServices): readonly ImageFile[] {
   const environment = [
     `AWS_ENDPOINT_URL=${awsEndpoint}`,
@@ -29,7 +29,7 @@ export function sourceImageFiles({ awsEndpoint, temporal }: SourceImageServices)
   return [
     { path: 'etc/environment', text: lines(environment), mode: 0o644 },
     { path: 'etc/systemd/system.conf.d/90-sandbox.conf', text: lines(manager), mode: 0o644 },
-    // Empty, not absent: systemd fills it at the first boot, and does not take that for the first boot of an installation.
+    // Empty rather than absent: systemd then generates an id at boot without running its first-boot setup.
     { path: 'etc/machine-id', text: '', mode: 0o644 },
     ...DIFFERENCES.flatMap(({ files = [] }) => files.map(fileOf)),
   ];

@@ -9,10 +9,10 @@ import { MachineError } from './errors.ts';
 import { SOURCE_IMAGE_LINKS, sourceImageFiles } from './source-image-files.ts';
 import type { SourceImageServices } from './source-image-files.ts';
 
-/** Part of the cache's key beside files and links: raised when what `buildSourceImage` does with them changes. */
+/** Part of the cache key, along with the files and links. Increase it when `buildSourceImage` changes. */
 const VERSION = 1;
 
-/** Units that Debian's packages enable and an image's recipe enables itself where it wants them. */
+/** Units that Debian's packages enable by default. An image recipe enables them itself if it needs them. */
 const DISABLED_UNITS: readonly string[] = ['containerd.service', 'haproxy.service'];
 
 export interface SourceImageOptions extends SourceImageServices {
@@ -21,8 +21,8 @@ export interface SourceImageOptions extends SourceImageServices {
 }
 
 /**
- * The source image in a cache, built on the first call. Its folder is named by the content it was made from, and is
- * complete once it exists: it is filled under another name, also when two runs do so at once.
+ * Returns the cached source image, building it on first use. The folder is named by a hash of its inputs. It is built under
+ * a temporary name and renamed, so it is complete if it exists, even with concurrent builds.
  */
 export async function obtainSourceImage(
   options: SourceImageOptions & { readonly cache: string },
@@ -36,7 +36,7 @@ export async function obtainSourceImage(
     await buildSourceImage({ ...options, folder: join(fresh, 'root') });
     await rename(join(fresh, 'root'), folder);
   } catch (error) {
-    // Another run was quicker; its image is the same.
+    // A concurrent build finished first and produced the same image.
     if (!existsSync(folder)) throw error;
   } finally {
     await rm(fresh, { recursive: true, force: true });
@@ -44,7 +44,7 @@ export async function obtainSourceImage(
   return folder;
 }
 
-/** Unpacks the base system into a new folder and makes it the sandbox's source image. */
+/** Unpacks the base system into a new folder and applies the sandbox's changes to it. */
 export async function buildSourceImage(
   options: SourceImageOptions & { readonly folder: string },
 ): Promise<void> {
@@ -55,8 +55,8 @@ export async function buildSourceImage(
   for (const [path, target] of Object.entries(SOURCE_IMAGE_LINKS)) await putLink(folder, path, target);
   for (const unit of DISABLED_UNITS)
     await rm(join(folder, 'etc/systemd/system/multi-user.target.wants', unit), { force: true });
-  await believeInFirmware(folder);
-  await forgetOrigin(folder);
+  await patchDmiLookup(folder);
+  await removeHostSpecificFiles(folder);
 }
 
 async function sourceImageHash(options: SourceImageOptions): Promise<string> {
@@ -70,7 +70,7 @@ async function sourceImageHash(options: SourceImageOptions): Promise<string> {
 async function putFile(folder: string, path: string, text: string, mode: number): Promise<void> {
   const target = join(folder, path);
   await mkdir(dirname(target), { recursive: true });
-  // The base system may have a link of this name, which must not be followed out of the folder.
+  // Remove first: the base system may have a symlink here that points outside the folder.
   await rm(target, { force: true });
   await writeFile(target, text);
   await chmod(target, mode);
@@ -82,8 +82,8 @@ async function putLink(folder: string, path: string, target: string): Promise<vo
   await symlink(target, join(folder, path));
 }
 
-/** cloud-init asks no firmware inside a container; here it asks the one that this image brings along. */
-async function believeInFirmware(folder: string): Promise<void> {
+/** cloud-init skips DMI lookups in a container. Patches it to call the image's `dmidecode` stub instead. */
+async function patchDmiLookup(folder: string): Promise<void> {
   const path = join(folder, 'usr/lib/python3/dist-packages/cloudinit/dmi.py');
   const text = await readFile(path, 'utf8');
   const changed = text.replace(
@@ -92,20 +92,20 @@ async function believeInFirmware(folder: string): Promise<void> {
   );
   if (changed === text) {
     throw new MachineError(
-      `Cannot make cloud-init ask for firmware in "${path}": expected its check for containers`,
+      `Cannot patch cloud-init's DMI lookup in "${path}": the is_container() check was not found`,
     );
   }
   await writeFile(path, changed);
   await compilePython(folder, path);
 }
 
-/** Without it, every machine of the sandbox would compile the changed file at each of its boots. */
+/** Precompiles the patched file. Otherwise every machine would compile it on every boot. */
 async function compilePython(folder: string, path: string): Promise<void> {
   await run('chroot', [folder, 'python3', '-m', 'py_compile', path.slice(folder.length)]);
 }
 
-/** What must not be the same on two machines, or speaks of the computer that made the archive. */
-async function forgetOrigin(folder: string): Promise<void> {
+/** Removes files that must be unique per machine or that come from the host that built the archive. */
+async function removeHostSpecificFiles(folder: string): Promise<void> {
   const ssh = join(folder, 'etc/ssh');
   const keys = existsSync(ssh) ? (await readdir(ssh)).filter((name) => name.startsWith('ssh_host_')) : [];
   const stale = [

@@ -1,4 +1,4 @@
-/** Volumes that outlive machines: files, which machines see as block devices. */
+/** Persistent volumes: files on the host that machines see as block devices. */
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, rm, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
@@ -10,14 +10,14 @@ import { loopDevicesBelow } from './loop-devices.ts';
 export interface MachineVolume {
   readonly id: string;
   readonly gib: number;
-  /** It comes with the machine's type. */
+  /** True for an instance store volume. */
   readonly isEphemeral?: true;
   /** The device name in AttachVolume, such as `/dev/sdf`. */
   readonly attachedAs?: string | undefined;
 }
 
 export interface BootVolumes {
-  /** Each as `device of the computer:name on the machine`. */
+  /** Each is `<host device>:<device name in the machine>`. */
   readonly devices: readonly string[];
   /** Each as `link:target`. */
   readonly links: readonly string[];
@@ -26,18 +26,18 @@ export interface BootVolumes {
 export const volumesFolder = (home: string): string => join(home, 'volumes');
 const folderOf = (home: string, id: string): string => join(volumesFolder(home), id);
 
-/** How long the file system of a machine that has ended may still be written to. */
-const LEAVING_MS = 30_000;
+/** How long to wait for an exited machine's file system to release its volume. */
+const RELEASE_TIMEOUT_MS = 30_000;
 
-/** The volume as a device of the computer; empty at the first time. */
+/** Attaches the volume's file to a loop device on the host, creating an empty file on first use. */
 async function openVolume(home: string, { id, gib }: MachineVolume): Promise<string> {
   const folder = folderOf(home, id);
   const file = join(folder, 'data');
-  const end = Date.now() + LEAVING_MS;
-  // Two devices of one file would not know what the other has written.
+  const end = Date.now() + RELEASE_TIMEOUT_MS;
+  // Two loop devices on the same file would not see each other's writes.
   while (loopDevicesBelow(folder).length > 0) {
     if (Date.now() > end)
-      throw new MachineError(`Cannot attach volume "${id}": expected its last machine to let go of it`);
+      throw new MachineError(`Cannot attach volume "${id}": its previous machine has not released it`);
     await sleep(50);
   }
   await mkdir(folder, { recursive: true, mode: 0o700 });
@@ -45,23 +45,23 @@ async function openVolume(home: string, { id, gib }: MachineVolume): Promise<str
   return (await run('losetup', ['--find', '--show', file])).trim();
 }
 
-/** Succeeds on nothing; a device that is still in use goes with its last user. */
+/** Idempotent. The kernel detaches a busy device when its last user closes it. */
 async function closeVolume(home: string, id: string): Promise<void> {
   for (const device of loopDevicesBelow(folderOf(home, id)))
     await run('losetup', ['--detach', `/dev/${device}`]);
 }
 
-/** Succeeds on nothing. */
+/** Idempotent. */
 const removeVolume = (home: string, id: string): Promise<void> =>
   rm(folderOf(home, id), { recursive: true, force: true });
 
-/** How a machine finds its volumes beside the root's, from 1: as its kernel calls them, or udev. */
+/** The device path in the machine. `place` counts the non-root volumes from 1. */
 const deviceName = ({ id, isEphemeral }: MachineVolume, place: number): string =>
   isEphemeral ? `/dev/disk/by-id/nvme-Amazon_EC2_NVMe_Instance_Storage_${id}` : `/dev/nvme${place}n1`;
 
 /**
- * The links that udev makes to an EBS volume: one by its serial number, and, by the rules of Debian's amazon-ec2-utils, one with the
- * name that it was attached as.
+ * The links that udev creates for an EBS volume: one by serial number, and one by attachment name (from the rules in
+ * Debian's amazon-ec2-utils).
  */
 function linksOf(volume: MachineVolume, place: number): readonly { name: string; target: string }[] {
   if (volume.isEphemeral) return [];
@@ -70,14 +70,14 @@ function linksOf(volume: MachineVolume, place: number): readonly { name: string;
   return names.map((name) => ({ name, target: relative(dirname(name), deviceName(volume, place)) }));
 }
 
-/** Which volumes machines have, whether they run or not. */
+/** Tracks the volumes attached to each machine, whether it is running or not. */
 export class Volumes {
   readonly #home: string;
   readonly #initOf: (instanceId: string) => number | undefined;
-  /** By instance, in the order in which its machine names them. */
+  /** Keyed by instance id, in device order. */
   readonly #attached = new Map<string, readonly MachineVolume[]>();
 
-  /** @param initOf first process of a machine that runs */
+  /** @param initOf returns the host pid of a running machine's PID 1 */
   constructor(home: string, initOf: (instanceId: string) => number | undefined) {
     this.#home = home;
     this.#initOf = initOf;
@@ -88,7 +88,7 @@ export class Volumes {
   }
 
   /**
-   * Gives a machine a volume, which it finds as `/dev/nvme1n1`, `/dev/nvme2n1` …: at once where it runs, and at each boot.
+   * Attaches a volume as `/dev/nvme1n1`, `/dev/nvme2n1` and so on: immediately if the machine is running, and at every boot.
    */
   async attach(instanceId: string, volume: MachineVolume): Promise<void> {
     const init = this.#initOf(instanceId);
@@ -110,11 +110,13 @@ export class Volumes {
     this.#attached.set(instanceId, attached);
   }
 
-  /** Of several only the last: the names of the others are their places. */
+  /** Only the most recently attached volume can be detached, because device names depend on position. */
   async detach(id: string): Promise<void> {
     const [instanceId, all] = [...this.#attached].findLast(([, some]) => some.at(-1)?.id === id) ?? [];
     if (instanceId === undefined || all === undefined)
-      throw new MachineError(`Cannot detach volume "${id}": expected the one that its machine got last`);
+      throw new MachineError(
+        `Cannot detach volume "${id}": the sandbox can detach only a machine's most recently attached volume`,
+      );
     const init = this.#initOf(instanceId);
     const volume = all.at(-1)!;
     const links = linksOf(volume, all.length).map(({ name }) => name);
@@ -136,12 +138,12 @@ export class Volumes {
     return { devices, links };
   }
 
-  /** Once the machine has ended. */
+  /** Releases the loop devices after the machine has exited. */
   async close(instanceId: string): Promise<void> {
     for (const { id } of this.#of(instanceId)) await closeVolume(this.#home, id);
   }
 
-  /** Deletes the data of a volume that no machine has. Succeeds on nothing. */
+  /** Deletes the data of a detached volume. Idempotent. */
   remove(id: string): Promise<void> {
     return removeVolume(this.#home, id);
   }

@@ -12,7 +12,7 @@ export function prefixLength(cidr: string): number {
   return ipaddr.IPv4.parseCIDR(cidr)[1];
 }
 
-/** Whether every address of `inner` lies in `outer`. */
+/** Whether CIDR block `outer` contains all of `inner`. */
 export function contains(outer: string, inner: string): boolean {
   const [start, length] = ipaddr.IPv4.parseCIDR(inner);
   return length >= prefixLength(outer) && start.match(ipaddr.IPv4.parseCIDR(outer));

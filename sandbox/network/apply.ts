@@ -1,4 +1,4 @@
-/** Makes the computer equal to a plan, by what differs from the plan before it. */
+/** Applies a network plan to the host by running only the commands that differ from the previous plan. */
 import { run, runInside } from './commands.ts';
 import { namespacePath } from './names.ts';
 import { LINK_GROUP } from './plan.ts';
@@ -7,20 +7,20 @@ import type { LinkEnd, LinkPlan, NamespacePlan, NetworkPlan, Step } from './plan
 export const NOTHING: NetworkPlan = { namespaces: [], links: [] };
 
 /**
- * Carries out the difference: what is new is made first, then namespaces are filled, then what is gone is removed.
- * When a command fails, what was done is taken back before the error is thrown, so that `before` still holds.
+ * Creates new namespaces and links, configures the namespaces, then removes what is no longer in the plan.
+ * If a command fails, rolls back to `before` and rethrows.
  */
 export async function applyDifference(before: NetworkPlan, after: NetworkPlan): Promise<void> {
   try {
-    await carryOut(before, after, false);
+    await transition(before, after, false);
   } catch (error) {
-    // How far it came is not known, so that each command may find its work undone or done.
-    await carryOut(after, before, true);
+    // It is unknown which commands ran, so the rollback ignores errors.
+    await transition(after, before, true);
     throw error;
   }
 }
 
-async function carryOut(before: NetworkPlan, after: NetworkPlan, lenient: boolean): Promise<void> {
+async function transition(before: NetworkPlan, after: NetworkPlan, lenient: boolean): Promise<void> {
   const known = new Map(before.namespaces.map((each) => [each.name, each]));
   const wanted = new Set(after.namespaces.map((each) => each.name));
   const links = { before: new Set(before.links.map(linkKey)), after: new Set(after.links.map(linkKey)) };
@@ -29,7 +29,7 @@ async function carryOut(before: NetworkPlan, after: NetworkPlan, lenient: boolea
     after.links.filter((link) => !links.before.has(linkKey(link))),
     lenient,
   );
-  await settled(after.namespaces.map((each) => fill(known.get(each.name), each, lenient)));
+  await settled(after.namespaces.map((each) => updateNamespace(known.get(each.name), each, lenient)));
   await remove(
     before.namespaces.filter((each) => !wanted.has(each.name)),
     before.links.filter((link) => !links.after.has(linkKey(link))),
@@ -37,7 +37,7 @@ async function carryOut(before: NetworkPlan, after: NetworkPlan, lenient: boolea
   );
 }
 
-/** As `Promise.all`, but does not leave the others running when one fails. */
+/** Like `Promise.all`, but waits for all tasks to finish before it throws. */
 async function settled(tasks: readonly Promise<void>[]): Promise<void> {
   for (const result of await Promise.allSettled(tasks)) if (result.status === 'rejected') throw result.reason;
 }
@@ -74,7 +74,7 @@ const device = ({ namespace, name, macAddress }: LinkEnd): string =>
     .filter(Boolean)
     .join(' ');
 
-async function fill(
+async function updateNamespace(
   before: NamespacePlan | undefined,
   after: NamespacePlan,
   lenient: boolean,
@@ -89,11 +89,11 @@ async function fill(
   await runInside(after.name, 'sh', shell(lenient), { input: script.join('\n'), lenient });
 }
 
-/** Commands from one list of steps to another: what is gone in reverse order, then what is new in order. */
+/** The commands that turn one list of steps into another: removals in reverse order, then additions in order. */
 export function difference(before: readonly Step[], after: readonly Step[]): readonly string[] {
   const had = new Set(before.map((step) => step.add));
   const has = new Set(after.map((step) => step.add));
-  // `replace` puts the new in the place of the old in one go; removing the old first would open a gap.
+  // `ip … replace` swaps an entry atomically. Removing the old one first would drop packets.
   const replaced = new Set(after.map((step) => step.remove));
   const gone = before.filter(
     (step) => !has.has(step.add) && step.remove !== undefined && !replaced.has(step.remove),

@@ -1,26 +1,26 @@
-/** Runs the computer's own network commands, with what they read on standard input. */
+/** Runs network commands on the host or in a namespace. */
 import { spawn } from 'node:child_process';
 import { namespacePath } from './names.ts';
 
-/** A command of the computer failed; the message says what was attempted and what the command answered. */
+/** A host command failed. The message includes the command and its error output. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
 }
 
 export interface CommandOptions {
   readonly input?: string;
-  /** Exit status and output do not matter: the command removes what may not be there. */
+  /** Ignores the exit status, for commands that remove something that may not exist. */
   readonly lenient?: boolean;
 }
 
-/** Runs a command and returns its standard output. @throws {CommandError} with its last words, unless lenient */
+/** Runs a command and returns its standard output. @throws {CommandError} with its error output, unless lenient */
 export function run(command: string, args: readonly string[], options: CommandOptions = {}): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'] });
     let output = '';
-    let complaint = '';
+    let stderr = '';
     child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()));
-    child.stderr.on('data', (chunk: Buffer) => (complaint += chunk.toString()));
+    child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()));
     child.on('error', (cause) =>
       reject(new CommandError(`Cannot run "${command}": expected it to be installed`, { cause })),
     );
@@ -28,11 +28,11 @@ export function run(command: string, args: readonly string[], options: CommandOp
       if (status === 0 || options.lenient === true) return resolve(output);
       reject(
         new CommandError(
-          `Cannot run "${[command, ...args].join(' ')}": ${complaint.trim() || `it exited with ${status}`}`,
+          `Cannot run "${[command, ...args].join(' ')}": ${stderr.trim() || `it exited with ${status}`}`,
         ),
       );
     });
-    // A command that dies early leaves its input unread; its exit status tells.
+    // A command that exits early leaves its input unread. Its exit status reports the failure.
     child.stdin.on('error', () => undefined);
     child.stdin.end(options.input ?? '');
   });

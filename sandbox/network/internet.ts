@@ -1,4 +1,4 @@
-/** The sandbox's internet: a namespace that joins VPCs by their Elastic IPs, name servers, service addresses and the computer. */
+/** The simulated internet: a namespace that connects VPCs (by Elastic IP), name servers, service addresses and the host. */
 import { AWS_SERVICE_ADDRESS, SERVICE_CIDR, TEMPORAL_SERVICE_ADDRESS } from './model.ts';
 import type { NetworkModel, SandboxAddresses, VpcModel } from './model.ts';
 import { COMPUTER_LINK, internetName, linkAddresses, natLink, routerLink } from './names.ts';
@@ -6,7 +6,7 @@ import { declareChain, replaceTable } from './plan.ts';
 import type { NamespacePlan, Step } from './plan.ts';
 import { natGatewaysInForce } from './route-tables.ts';
 
-/** Where a service of the sandbox listens on the computer. */
+/** The address on the host at which a sandbox service listens. */
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
@@ -14,7 +14,7 @@ export interface Endpoint {
 
 export interface NetworkSettings {
   readonly addresses: SandboxAddresses;
-  /** The AWS front; machines reach it as `AWS_SERVICE_ADDRESS`, port 80. */
+  /** The AWS API proxy. Machines reach it at `AWS_SERVICE_ADDRESS`, port 80. */
   readonly awsEndpoint: Endpoint;
   /** Temporal's frontend; machines reach it as `TEMPORAL_SERVICE_ADDRESS`, port 7233. */
   readonly temporal: Endpoint;
@@ -22,7 +22,7 @@ export interface NetworkSettings {
 
 const SETTINGS = {
   'ipv4/ip_forward': '1',
-  // An error per packet: who asks a port that is shut hears so at once, however often.
+  // Do not rate-limit ICMP errors, so that every connection to a closed port fails immediately.
   'ipv4/icmp_ratelimit': '0',
   'ipv4/conf/all/rp_filter': '0',
   'ipv4/conf/default/rp_filter': '0',
@@ -32,7 +32,7 @@ const SETTINGS = {
   'ipv6/conf/default/disable_ipv6': '1',
 };
 
-/** Pure: what the namespace of the internet must hold. It has no default route: what it does not know goes nowhere. */
+/** Renders the internet namespace. It has no default route, so unknown destinations are unreachable. Pure. */
 export function renderInternet(model: NetworkModel, settings: NetworkSettings): NamespacePlan {
   return {
     name: internetName(settings.addresses.index),
@@ -61,7 +61,7 @@ function renderRules({ addresses, awsEndpoint, temporal }: NetworkSettings): str
         'ct state established,related accept',
         'ct state invalid drop',
         `oifname != "${COMPUTER_LINK}" ip daddr ${addresses.elasticCidr} accept`,
-        // Of the computer, machines reach the two services above and nothing else.
+        // On the host, machines can reach only the two services above.
         `oifname "${COMPUTER_LINK}" ct status dnat accept`,
         'drop',
       ]),
@@ -82,18 +82,18 @@ function renderOwn({ addresses, awsEndpoint, temporal }: NetworkSettings): Step[
     ...[SERVICE_CIDR, addresses.nameServerCidr].map((cidr) => ({
       add: `route replace local ${cidr} dev lo`,
     })),
-    // Addresses nobody holds go nowhere.
+    // Drop traffic to unassigned addresses.
     { add: `route replace blackhole ${addresses.elasticCidr}` },
   ];
 }
 
 function renderVpc(model: NetworkModel, vpc: VpcModel): Step[] {
-  const cards = model.interfaces.filter((card) => card.vpcId === vpc.id && vpc.internetGateway);
+  const nics = model.interfaces.filter((nic) => nic.vpcId === vpc.id && vpc.internetGateway);
   return [
     ...renderLink(
       vpc.id,
       routerLink(vpc.id),
-      cards.flatMap((card) => card.publicIp ?? []),
+      nics.flatMap((nic) => nic.publicIp ?? []),
     ),
     ...natGatewaysInForce(model, vpc).flatMap((gateway) =>
       renderLink(gateway.id, natLink(gateway.id), [gateway.publicIp]),

@@ -1,18 +1,18 @@
-/** The namespace a machine lives in: its one link, addressed before boot, so that nothing inside has to configure the network. */
+/** A machine's network namespace. Its single link is configured before boot, so the machine needs no network setup. */
 import { prefixLength, subnetAddress } from './addresses.ts';
 import type { InterfaceModel, SubnetModel } from './model.ts';
 import { MACHINE_LINK, machineName } from './names.ts';
 import type { NamespacePlan } from './plan.ts';
 
-/** Pure: what the namespace of an interface must hold. Rules for it are its router's business. */
-export function renderMachine(card: InterfaceModel, subnet: SubnetModel, index: number): NamespacePlan {
-  const address = card.outside ? `${card.outside}/32` : `${card.privateIp}/${prefixLength(subnet.cidr)}`;
+/** Renders an interface's namespace. Its firewall rules are in the VPC router's namespace. Pure. */
+export function renderMachine(nic: InterfaceModel, subnet: SubnetModel, index: number): NamespacePlan {
+  const address = nic.outside ? `${nic.outside}/32` : `${nic.privateIp}/${prefixLength(subnet.cidr)}`;
   return {
-    name: machineName(index, card.id),
+    name: machineName(index, nic.id),
     settings: {
       'ipv4/conf/all/rp_filter': '0',
       'ipv4/conf/default/rp_filter': '0',
-      // The loopback keeps ::1; the link speaks IPv4 only, as its subnet does.
+      // The loopback keeps ::1. The link is IPv4-only, like its subnet.
       'ipv6/conf/default/disable_ipv6': '1',
     },
     ruleset: '',
@@ -21,7 +21,7 @@ export function renderMachine(card: InterfaceModel, subnet: SubnetModel, index: 
       { add: `addr replace ${address} dev ${MACHINE_LINK}` },
       { add: `link set ${MACHINE_LINK} up` },
       {
-        add: `route replace default via ${subnetAddress(subnet.cidr, 1)} dev ${MACHINE_LINK}${card.outside ? ' onlink' : ''}`,
+        add: `route replace default via ${subnetAddress(subnet.cidr, 1)} dev ${MACHINE_LINK}${nic.outside ? ' onlink' : ''}`,
       },
     ],
   };

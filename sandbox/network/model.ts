@@ -1,6 +1,6 @@
 /**
- * What the sandbox's network is made of: plain data that the AWS front derives from its inventory after every
- * call that changes it. `Network.apply` makes the computer's namespaces, routes and nftables rules equal to it.
+ * The desired state of the sandbox's network. The AWS API proxy derives it from its records after every relevant call, and
+ * `Network.apply` reconciles the host's namespaces, routes and nftables rules with it.
  */
 export interface NetworkModel {
   readonly vpcs: readonly VpcModel[];
@@ -23,9 +23,9 @@ export interface SubnetModel {
   readonly id: string;
   readonly vpcId: string;
   readonly cidr: string;
-  /** The route table in force: the associated one, else the VPC's main table. */
+  /** The effective route table: the associated one, or else the VPC's main table. */
   readonly routeTableId: string;
-  /** Entries of its network ACL in their order; absent while it has that of its VPC, which lets all pass. */
+  /** The network ACL's entries in rule order. Absent if the subnet uses the default ACL, which allows everything. */
   readonly acl?: readonly AclEntryModel[];
 }
 
@@ -33,7 +33,7 @@ export interface AclEntryModel {
   readonly egress: boolean;
   readonly allows: boolean;
   readonly cidr: string;
-  /** Its number; `-1` means every protocol. */
+  /** IP protocol number. `-1` means all protocols. */
   readonly protocol: string;
   /** `22-22` */
   readonly ports?: string;
@@ -42,7 +42,7 @@ export interface AclEntryModel {
 export interface RouteTableModel {
   readonly id: string;
   readonly vpcId: string;
-  /** Without the implicit `local` route, which always holds and always wins inside the VPC. */
+  /** Excludes the implicit `local` route, which always exists and takes precedence inside the VPC. */
   readonly routes: readonly RouteModel[];
 }
 
@@ -63,15 +63,15 @@ export interface InterfaceModel {
   readonly subnetId: string;
   readonly privateIp: string;
   readonly macAddress: string;
-  /** Elastic IP mapped 1:1, where there is one. */
+  /** The Elastic IP that is mapped 1:1 to this interface, if any. */
   readonly publicIp?: string;
   readonly sourceDestCheck: boolean;
   readonly securityGroupIds: readonly string[];
-  /** IP TTL of answers from 169.254.169.254 (HttpPutResponseHopLimit). */
+  /** IP TTL of responses from 169.254.169.254 (HttpPutResponseHopLimit). */
   readonly metadataHopLimit: number;
-  /** Of a host outside the VPC, whose way in this interface is: all that it sends comes from there. */
+  /** For a host outside the VPC that connects through this interface: the source address of all its traffic. */
   readonly outside?: string;
-  /** Of a load balancer that was made without security groups: everything passes. */
+  /** True for a load balancer created without security groups, which allows all traffic. */
   readonly isOpen?: boolean;
 }
 
@@ -100,57 +100,57 @@ export interface SecurityRuleModel {
 }
 
 /**
- * Addresses of one sandbox. `index` (0–15) keeps sandboxes on one computer apart; all lie in 198.18.0.0/15,
- * which no network routes (RFC 2544). Inside the sandbox's internet the service addresses are always the same,
- * so that an image baked in one sandbox runs in another.
+ * One sandbox's addresses, all in 198.18.0.0/15, which is not routed publicly (RFC 2544). `index` (0–15) separates the
+ * sandboxes on a host. The service addresses inside the sandbox's internet are fixed, so an image baked in one sandbox runs
+ * in another.
  */
 export interface SandboxAddresses {
   readonly index: number;
-  /** The computer's end of its link to the sandbox's internet; sandbox services listen here. */
+  /** The host's end of the link to the sandbox's internet. Sandbox services listen here. */
   readonly computer: string;
   /** The other end, in the namespace of the sandbox's internet. */
   readonly internet: string;
-  /** Elastic IPs are handed out from here; the computer has a route to it. A /24. */
+  /** The /24 from which Elastic IPs are allocated. The host has a route to it. */
   readonly elasticCidr: string;
-  /** Name servers' addresses lie here, in the internet namespace; the computer has a route to it. A /24. */
+  /** The /24 of the name servers, in the internet namespace. The host has a route to it. */
   readonly nameServerCidr: string;
-  /** Where the computer asks the resolver that machines ask; lies in `nameServerCidr`. */
+  /** The address, in `nameServerCidr`, at which the host can query the machines' resolver. */
   readonly resolver: string;
 }
 
-/** Where machines find the AWS endpoint, on port 80; translated to the front's listener on the computer. */
+/** The AWS endpoint for machines, on port 80. Translated by DNAT to the proxy's listener on the host. */
 export const AWS_SERVICE_ADDRESS = '198.18.255.1';
-/** Where machines find Temporal's frontend, on port 7233. */
+/** The Temporal frontend for machines, on port 7233. */
 export const TEMPORAL_SERVICE_ADDRESS = '198.18.255.2';
 /** The root name server of the sandbox's internet. */
 export const ROOT_NAME_SERVER_ADDRESS = '198.18.255.53';
 /** The recursive resolver behind every VPC's 169.254.169.253 and base + 2, on port 53, in the internet's namespace. */
 export const RESOLVER_SERVICE_ADDRESS = '198.18.255.54';
-/** All of the above; any address of it can be bound in the internet's namespace, and the computer has no route to it. */
+/** Contains all service addresses. Any of them can be bound in the internet namespace. The host has no route to it. */
 export const SERVICE_CIDR = '198.18.255.0/24';
 
 export interface Network {
-  /** Makes the computer equal to the model; returns when packets flow as it says. Idempotent, serialised by the caller. */
+  /** Reconciles the host with the model and resolves once it is in effect. Idempotent. Callers serialize calls. */
   apply(model: NetworkModel): Promise<void>;
   /** Removes every namespace, link, route and rule of this sandbox, also those of a run that was killed. */
   destroy(): Promise<void>;
-  /** Path of the namespace that a machine's processes live in, made by `apply` before its boot. */
+  /** Path of a machine's network namespace. `apply` creates it before the machine boots. */
   machineNamespace(interfaceId: string): string;
   /** Path of the namespace of the sandbox's internet. */
   internetNamespace(): string;
   /** Takes the interface's link down (packets vanish, no FIN is seen) or up again. */
   setLink(interfaceId: string, up: boolean): Promise<void>;
-  /** Gives the interface a fresh namespace: links, addresses and rules that a machine made in it do not outlive its boot. */
+  /** Recreates the interface's namespace, discarding the links, addresses and rules from the previous boot. */
   renewMachine?(interfaceId: string): Promise<void>;
 }
 
-/** What `openNetwork` returns: a network that also tells those who serve inside it. */
+/** A network that also notifies the services that listen inside it. Returned by `openNetwork`. */
 export interface ObservableNetwork extends Network {
   /** Path of the namespace of a VPC's router. */
   routerNamespace(vpcId: string): string;
   /**
-   * Calls the listener with the current model, and with each one applied from now on; `apply` returns after it did.
-   * Resolves to a function that ends this.
+   * Calls the listener with the current model and with every model applied later. `apply` waits for the listener.
+   * Resolves to an unsubscribe function.
    */
   onApplied(listener: (model: NetworkModel) => Promise<void>): Promise<() => void>;
 }

@@ -1,8 +1,11 @@
-/** https://docs.aws.amazon.com/vpc/latest/userguide/vpc-network-acls.html: at the edge of a subnet, for each packet by itself. */
+/**
+ * Renders network ACLs, which filter statelessly at the subnet boundary.
+ * https://docs.aws.amazon.com/vpc/latest/userguide/vpc-network-acls.html
+ */
 import { RESOLVER_SERVICE_ADDRESS, type AclEntryModel, type SubnetModel } from './model.ts';
 import { declareChain } from './plan.ts';
 
-/** A chain of its own each way: what one accepts the others, and security groups, still judge. */
+/** One base chain per subnet and direction. An accepted packet must still pass other ACLs and the security groups. */
 export const renderNetworkAcls = (subnets: readonly SubnetModel[]): string[] =>
   subnets.flatMap(({ id, cidr, acl }) =>
     (acl === undefined ? [] : [false, true]).map((egress) => {

@@ -1,5 +1,6 @@
-/** The network of a sandbox: opens it, keeps it equal to the model, takes it away. */
+/** Creates a sandbox's network, reconciles it with the model, and destroys it. */
 import { isIPv4 } from 'node:net';
+import pLimit from 'p-limit';
 import { NOTHING, applyDifference } from './apply.ts';
 import { CommandError, run, runInside } from './commands.ts';
 import { destroyNetwork } from './destroy.ts';
@@ -28,10 +29,10 @@ const EMPTY: NetworkModel = {
 };
 
 /**
- * Makes the sandbox's internet and joins the computer to it, after removing what an earlier run left under the same
- * index. The AWS front and Temporal need not listen yet, but their addresses must be the computer's own.
+ * Removes leftovers with the same index, creates the sandbox's internet and connects the host to it. The AWS API proxy and
+ * Temporal need not be listening yet, but their addresses must belong to the host.
  *
- * @throws {TypeError} when a service is given at a loopback address, which no namespace can reach
+ * @throws {TypeError} if a service has a loopback address, which other namespaces cannot reach
  */
 export async function openNetwork(settings: NetworkSettings): Promise<ObservableNetwork> {
   checkEndpoints(settings);
@@ -39,7 +40,7 @@ export async function openNetwork(settings: NetworkSettings): Promise<Observable
   await destroyNetwork(index);
   const state = new NetworkState(settings);
   await state.apply(EMPTY);
-  await joinComputer(settings);
+  await connectHost(settings);
   return {
     apply: (model) => state.apply(model),
     destroy: () => destroyNetwork(index),
@@ -61,8 +62,8 @@ function checkEndpoints({ addresses, awsEndpoint, temporal }: NetworkSettings): 
   }
 }
 
-/** The computer's end: routes to Elastic IPs and name servers, and no forwarding between the sandbox and anything else. */
-async function joinComputer({ addresses }: NetworkSettings): Promise<void> {
+/** Configures the host: adds routes to Elastic IPs and name servers, and blocks forwarding to or from the sandbox. */
+async function connectHost({ addresses }: NetworkSettings): Promise<void> {
   const link = computerLink(addresses.index);
   const commands = [
     `addr replace ${addresses.computer} peer ${addresses.internet} dev ${link}`,
@@ -77,7 +78,7 @@ async function joinComputer({ addresses }: NetworkSettings): Promise<void> {
     `iifname "${link}" drop`,
     `oifname "${link}" drop`,
   ]);
-  // Linux answers for each of its addresses on every link, so others of the same network could come in.
+  // Linux accepts packets for any local address on any link, which would expose the sandbox to the host's LAN.
   const arriving = declareChain('arriving', 'filter hook input priority filter', [
     `iifname != { "lo", "${link}" } ip daddr { ${addresses.computer}, ${addresses.elasticCidr}, ${addresses.nameServerCidr} } drop`,
   ]);
@@ -86,13 +87,13 @@ async function joinComputer({ addresses }: NetworkSettings): Promise<void> {
   });
 }
 
-/** What was applied last, and which interfaces are cut off. Calls are carried out one after another. */
+/** Tracks the last applied plan and the disconnected interfaces. Operations run one at a time. */
 class NetworkState {
   readonly #settings: NetworkSettings;
   readonly #cut = new Set<string>();
   #plan: NetworkPlan = NOTHING;
   #model: NetworkModel = EMPTY;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #lock = pLimit(1);
   readonly #listeners = new Set<(model: NetworkModel) => Promise<void>>();
 
   constructor(settings: NetworkSettings) {
@@ -100,7 +101,7 @@ class NetworkState {
   }
 
   apply(model: NetworkModel): Promise<void> {
-    return this.#enqueue(async () => {
+    return this.#lock(async () => {
       const plan = renderNetwork(model, this.#settings, this.#cut);
       await applyDifference(this.#plan, plan);
       this.#plan = plan;
@@ -110,21 +111,23 @@ class NetworkState {
   }
 
   async onApplied(listener: (model: NetworkModel) => Promise<void>): Promise<() => void> {
-    await this.#enqueue(async () => {
+    await this.#lock(async () => {
       await listener(this.#model);
       this.#listeners.add(listener);
     });
     return () => this.#listeners.delete(listener);
   }
 
-  /** One element of a set: quicker than a new ruleset, which matters for a power cut. */
+  /** Changes one nftables set element. That is faster than replacing the ruleset, which matters for a power cut. */
   setLink(interfaceId: string, up: boolean): Promise<void> {
-    return this.#enqueue(async () => {
-      const card = this.#model.interfaces.find((each) => each.id === interfaceId);
-      if (card === undefined)
-        throw new CommandError(`Cannot set link of "${interfaceId}": expected an interface of the model`);
+    return this.#lock(async () => {
+      const nic = this.#model.interfaces.find((each) => each.id === interfaceId);
+      if (nic === undefined)
+        throw new CommandError(
+          `Cannot set the link state of "${interfaceId}": the interface is not in the network model`,
+        );
       if (this.#cut.has(interfaceId) !== up) return;
-      const router = routerName(this.#settings.addresses.index, card.vpcId);
+      const router = routerName(this.#settings.addresses.index, nic.vpcId);
       const verb = up ? 'delete' : 'add';
       await runInside(router, 'nft', [
         `${verb} element ip ${TABLE} ${CUT_SET} { "${interfaceLink(interfaceId)}" }`,
@@ -135,9 +138,9 @@ class NetworkState {
     });
   }
 
-  /** Takes the interface's namespace and link out of the plan and puts them back. */
+  /** Deletes and recreates the interface's namespace and link. */
   renewMachine(interfaceId: string): Promise<void> {
-    return this.#enqueue(async () => {
+    return this.#lock(async () => {
       const bare = withoutMachine(
         this.#plan,
         machineName(this.#settings.addresses.index, interfaceId),
@@ -147,19 +150,13 @@ class NetworkState {
       await applyDifference(bare, this.#plan);
     });
   }
-
-  #enqueue(task: () => Promise<void>): Promise<void> {
-    const result = this.#queue.then(task);
-    this.#queue = result.catch(() => undefined);
-    return result;
-  }
 }
 
 function withoutMachine(plan: NetworkPlan, namespace: string, interfaceId: string): NetworkPlan {
   const link = interfaceLink(interfaceId);
   const others = plan.namespaces.filter((each) => each.name !== namespace);
   return {
-    // What the router holds for the link goes with it and has to be made again.
+    // Deleting the link also deletes the router's entries for it, so they must be added again.
     namespaces: others.map((each) => ({
       ...each,
       steps: each.steps.filter((step) => !step.add.split(' ').includes(link)),

@@ -1,6 +1,6 @@
-/** What a sandbox's network comes down to on the computer: namespaces, links between them, and what each holds. */
+/** The host-level form of a sandbox's network: namespaces, their configuration, and the links between them. */
 
-/** One `ip` command and the one that takes it back; a step without the latter goes with its link. */
+/** An `ip` command and its inverse. A step without `remove` is undone by deleting its link. */
 export interface Step {
   readonly add: string;
   readonly remove?: string;
@@ -8,15 +8,15 @@ export interface Step {
 
 export interface NamespacePlan {
   readonly name: string;
-  /** Files below /proc/sys/net and their values, set once, before the namespace has links (which inherit them). */
+  /** Values for files under /proc/sys/net. Set once, before links are added, because links inherit them. */
   readonly settings: Readonly<Record<string, string>>;
   /** Text for `nft -f`, replaced as a whole in one transaction. */
   readonly ruleset: string;
-  /** In the order in which they work. */
+  /** In execution order. */
   readonly steps: readonly Step[];
 }
 
-/** A pair of virtual Ethernet devices. An end without a namespace lies on the computer itself. */
+/** A veth pair. An end without a namespace is on the host. */
 export interface LinkPlan {
   readonly ends: readonly [LinkEnd, LinkEnd];
 }
@@ -32,18 +32,18 @@ export interface NetworkPlan {
   readonly links: readonly LinkPlan[];
 }
 
-/** The group of every link the sandbox makes, by which a namespace's links are removed together. */
+/** The link group of all sandbox links, used to delete a namespace's links with one command. */
 export const LINK_GROUP = 198;
 
-/** The name of every nftables table the sandbox makes, inside its own namespaces. */
+/** The name of the nftables table in each sandbox namespace. */
 export const TABLE = 'zonewright';
 
-/** A ruleset that replaces the table as a whole. Chains have policy accept and end in `drop`, so that no packet is lost between two versions. */
+/** A ruleset that replaces the whole table. Chains use policy accept and end in `drop`, so the swap loses no packets. */
 export function replaceTable(body: string): string {
   return `table ip ${TABLE}\ndelete table ip ${TABLE}\ntable ip ${TABLE} {\n${body}}\n`;
 }
 
-/** Declaration of a named set or map; nft accepts no empty list of elements. */
+/** Declares a named set or map. nft rejects an empty element list. */
 export function declareSet(
   kind: 'set' | 'map',
   name: string,
@@ -54,7 +54,7 @@ export function declareSet(
   return `  ${kind} ${name} { type ${type};${list} }\n`;
 }
 
-/** A chain with its hook (base chains) or without (those that others jump to). */
+/** Declares a base chain if `hook` is given, or else a regular chain that others jump to. */
 export function declareChain(name: string, hook: string | undefined, rules: readonly string[]): string {
   const head = hook === undefined ? [] : [`type ${hook}; policy accept;`];
   return `  chain ${name} {\n${[...head, ...rules].map((rule) => `    ${rule}\n`).join('')}  }\n`;

@@ -1,4 +1,4 @@
-/** From the model to the whole plan: pure, so that the same model always gives the same text. */
+/** Converts the network model into a plan. Pure, so the same model always produces the same commands. */
 import { renderInternet } from './internet.ts';
 import type { NetworkSettings } from './internet.ts';
 import { renderMachine } from './machine-namespace.ts';
@@ -8,7 +8,7 @@ import type { LinkPlan, NetworkPlan } from './plan.ts';
 import { natGatewaysInForce } from './route-tables.ts';
 import { renderRouter } from './router.ts';
 
-/** Everything a sandbox's network must hold. `cut` names the interfaces whose link is down. */
+/** Renders the plan for the whole network. `cut` holds the ids of the interfaces whose link is down. */
 export function renderNetwork(
   model: NetworkModel,
   settings: NetworkSettings,
@@ -17,16 +17,16 @@ export function renderNetwork(
   const { index } = settings.addresses;
   const vpcs = new Set(model.vpcs.map((vpc) => vpc.id));
   const subnets = new Map(model.subnets.map((subnet) => [subnet.id, subnet]));
-  // An interface whose subnet or VPC is gone has no place to be; AWS does not let that happen.
-  const interfaces = model.interfaces.filter((card) => vpcs.has(card.vpcId) && subnets.has(card.subnetId));
+  // Skip interfaces whose subnet or VPC no longer exists. AWS does not allow that state.
+  const interfaces = model.interfaces.filter((nic) => vpcs.has(nic.vpcId) && subnets.has(nic.subnetId));
   const placed = { ...model, interfaces };
   return {
     namespaces: [
       renderInternet(placed, settings),
       ...model.vpcs.map((vpc) => renderRouter(placed, vpc, index, cut)),
-      ...interfaces.flatMap((card) => {
-        const subnet = subnets.get(card.subnetId);
-        return subnet === undefined ? [] : [renderMachine(card, subnet, index)];
+      ...interfaces.flatMap((nic) => {
+        const subnet = subnets.get(nic.subnetId);
+        return subnet === undefined ? [] : [renderMachine(nic, subnet, index)];
       }),
     ],
     links: [
@@ -37,7 +37,7 @@ export function renderNetwork(
           internetPair(index, names.natLink(id), names.natLink(id), vpc),
         ),
       ]),
-      ...interfaces.map((card) => machinePair(index, card)),
+      ...interfaces.map((nic) => machinePair(index, nic)),
     ],
   };
 }
@@ -60,11 +60,11 @@ function internetPair(index: number, name: string, peer: string, vpc: VpcModel):
   };
 }
 
-function machinePair(index: number, card: InterfaceModel): LinkPlan {
+function machinePair(index: number, nic: InterfaceModel): LinkPlan {
   return {
     ends: [
-      { namespace: names.routerName(index, card.vpcId), name: names.interfaceLink(card.id) },
-      { namespace: names.machineName(index, card.id), name: names.MACHINE_LINK, macAddress: card.macAddress },
+      { namespace: names.routerName(index, nic.vpcId), name: names.interfaceLink(nic.id) },
+      { namespace: names.machineName(index, nic.id), name: names.MACHINE_LINK, macAddress: nic.macAddress },
     ],
   };
 }

@@ -1,10 +1,10 @@
-/** Route tables of a VPC as the kernel's: each route with where it leads now. */
+/** Converts a VPC's route tables into kernel routes, resolving each target to its current next hop. */
 import { contains } from './addresses.ts';
 import type { NatGatewayModel, NetworkModel, RouteModel, RouteTableModel, VpcModel } from './model.ts';
 import { INTERNET_LINK, interfaceLink, linkAddresses, natLink, tableNumber } from './names.ts';
 import type { Step } from './plan.ts';
 
-/** Available NAT gateways of a VPC whose own subnet leads to the internet. */
+/** The VPC's available NAT gateways whose subnet has a route to the internet gateway. */
 export function natGatewaysInForce(model: NetworkModel, vpc: VpcModel): readonly NatGatewayModel[] {
   if (!vpc.internetGateway) return [];
   const subnets = new Map(
@@ -40,7 +40,7 @@ export function renderRouteTable(
   });
 }
 
-/** Where a route leads, or undefined when its target is gone, unavailable or not attached. */
+/** A route's next hop, or undefined if its target is deleted, unavailable or detached. */
 function nextHop(
   model: NetworkModel,
   vpc: VpcModel,
@@ -56,15 +56,15 @@ function nextHop(
       if (!gateways.some((gateway) => gateway.id === target.id)) return undefined;
       return `via ${linkAddresses(target.id).internet} dev ${natLink(target.id)} onlink`;
     case 'interface': {
-      const card = model.interfaces.find((each) => each.id === target.id && each.vpcId === vpc.id);
-      return card && `via ${card.privateIp} dev ${interfaceLink(card.id)} onlink`;
+      const nic = model.interfaces.find((each) => each.id === target.id && each.vpcId === vpc.id);
+      return nic && `via ${nic.privateIp} dev ${interfaceLink(nic.id)} onlink`;
     }
     case 'blackhole':
       return undefined;
   }
 }
 
-/** A route that takes the place of one with the same destination. */
+/** A step that adds a route, replacing any route with the same destination. */
 export function route(text: string, table: string, destination: string): Step {
   return { add: `route replace ${text} ${table}`, remove: `route del ${destination} ${table}` };
 }

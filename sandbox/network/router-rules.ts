@@ -1,4 +1,4 @@
-/** The nftables rules of a VPC's router: addresses translated, source/destination checked, security groups kept. */
+/** The nftables rules of a VPC router: NAT, source/destination checks and security groups. */
 import { subnetAddress } from './addresses.ts';
 import { RESOLVER_SERVICE_ADDRESS } from './model.ts';
 import type { InterfaceModel, NatGatewayModel, NetworkModel, VpcModel } from './model.ts';
@@ -9,7 +9,7 @@ import { ADMIT, interfaceVerdicts, renderSecurityGroups } from './security-group
 
 export const METADATA_ADDRESS = '169.254.169.254';
 export const VPC_RESOLVER_ADDRESS = '169.254.169.253';
-/** Interfaces named here are cut off: what comes from them or goes to them vanishes. */
+/** The nftables set of disconnected interfaces. All their traffic is dropped. */
 export const CUT_SET = 'cut';
 
 /** `cut`: ids of the interfaces whose link is down. */
@@ -19,7 +19,7 @@ export function renderRouterRules(
   gateways: readonly NatGatewayModel[],
   cut: ReadonlySet<string>,
 ): string {
-  const interfaces = model.interfaces.filter((card) => card.vpcId === vpc.id);
+  const interfaces = model.interfaces.filter((nic) => nic.vpcId === vpc.id);
   const groups = model.securityGroups.filter((group) => group.vpcId === vpc.id);
   return replaceTable(
     [
@@ -39,35 +39,35 @@ function renderSets(
   interfaces: readonly InterfaceModel[],
   cut: ReadonlySet<string>,
 ): string[] {
-  const link = (card: InterfaceModel): string => `"${interfaceLink(card.id)}"`;
-  const elastic = vpc.internetGateway ? interfaces.filter((card) => card.publicIp !== undefined) : [];
-  const checked = interfaces.filter((card) => card.sourceDestCheck);
+  const link = (nic: InterfaceModel): string => `"${interfaceLink(nic.id)}"`;
+  const elastic = vpc.internetGateway ? interfaces.filter((nic) => nic.publicIp !== undefined) : [];
+  const checked = interfaces.filter((nic) => nic.sourceDestCheck);
   return [
-    declareSet('set', CUT_SET, 'ifname', interfaces.filter((card) => cut.has(card.id)).map(link)),
+    declareSet('set', CUT_SET, 'ifname', interfaces.filter((nic) => cut.has(nic.id)).map(link)),
     declareSet(
       'set',
       'owners',
       'ifname . ipv4_addr',
-      interfaces.map((card) => `${link(card)} . ${card.privateIp}`),
+      interfaces.map((nic) => `${link(nic)} . ${nic.privateIp}`),
     ),
     declareSet('set', 'checked', 'ifname', checked.map(link)),
     declareSet(
       'set',
       'public',
       'ipv4_addr',
-      elastic.map((card) => card.privateIp),
+      elastic.map((nic) => nic.privateIp),
     ),
     declareSet(
       'map',
       'elastic-in',
       'ipv4_addr : ipv4_addr',
-      elastic.map((card) => `${card.publicIp} : ${card.privateIp}`),
+      elastic.map((nic) => `${nic.publicIp} : ${nic.privateIp}`),
     ),
     declareSet(
       'map',
       'elastic-out',
       'ipv4_addr : ipv4_addr',
-      elastic.map((card) => `${card.privateIp} : ${card.publicIp}`),
+      elastic.map((nic) => `${nic.privateIp} : ${nic.publicIp}`),
     ),
   ];
 }
@@ -87,9 +87,9 @@ function renderTranslation(vpc: VpcModel, gateways: readonly NatGatewayModel[]):
   ];
 }
 
-/** What the router itself answers: the metadata service, with the IP TTL that the instance's hop limit asks for. */
+/** Rules for the router's own traffic: the metadata service, with the IP TTL set to the instance's hop limit. */
 function renderLocal(interfaces: readonly InterfaceModel[]): string[] {
-  const hopLimits = Map.groupBy(interfaces, (card) => card.metadataHopLimit);
+  const hopLimits = Map.groupBy(interfaces, (nic) => nic.metadataHopLimit);
   return [
     declareChain('arriving', 'filter hook input priority filter', [
       'iifname "lo" accept',
@@ -99,8 +99,8 @@ function renderLocal(interfaces: readonly InterfaceModel[]): string[] {
     declareChain('leaving', 'filter hook output priority filter', [
       `oifname @${CUT_SET} drop`,
       ...[...hopLimits].map(
-        ([limit, cards]) =>
-          `ip saddr ${METADATA_ADDRESS} ip daddr { ${cards.map((card) => card.privateIp).join(', ')} } ip ttl set ${limit}`,
+        ([limit, nics]) =>
+          `ip saddr ${METADATA_ADDRESS} ip daddr { ${nics.map((nic) => nic.privateIp).join(', ')} } ip ttl set ${limit}`,
       ),
     ]),
   ];
@@ -111,15 +111,15 @@ function renderForward({ cidrs }: VpcModel, interfaces: readonly InterfaceModel[
     `oifname @${CUT_SET} drop`,
     'iifname @checked iifname . ip saddr != @owners drop',
     'oifname @checked oifname . ip daddr != @owners drop',
-    // An internet gateway carries nothing for an interface without a public address; the resolver is reached past it.
+    // An internet gateway drops traffic from interfaces without a public address. Resolver traffic is exempt.
     `oifname "${INTERNET_LINK}" ip daddr != ${RESOLVER_SERVICE_ADDRESS} ip saddr != @public drop`,
-    // A pod's own address means nothing to them: its node has to lend it one.
+    // NAT gateways accept only VPC source addresses, so nodes must masquerade pod traffic.
     `oifname "n-*" ip saddr != { ${cidrs.join(', ')} } drop`,
-    // Answers to what came in by an Elastic IP do not fit through a NAT gateway.
+    // Replies to connections that arrived through an Elastic IP cannot leave through a NAT gateway.
     'oifname "n-*" ct direction reply drop',
     'ct state established,related accept',
     'ct state invalid drop',
-    // Security groups do not filter the VPC's resolver; nobody reaches it by its address in the internet.
+    // Security groups do not filter the VPC resolver. Direct access to its address in the internet is blocked.
     `ip daddr ${RESOLVER_SERVICE_ADDRESS} ct status dnat accept`,
     `ip daddr ${RESOLVER_SERVICE_ADDRESS} drop`,
     ...interfaceVerdicts('out', interfaces),

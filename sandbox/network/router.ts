@@ -1,4 +1,4 @@
-/** One VPC's router: a namespace that every packet of the VPC passes, as it would pass EC2's mapping service. */
+/** A VPC's router: a namespace through which all of the VPC's packets pass, like EC2's mapping service. */
 import { subnetAddress } from './addresses.ts';
 import { RESOLVER_SERVICE_ADDRESS } from './model.ts';
 import type { NatGatewayModel, NetworkModel, VpcModel } from './model.ts';
@@ -21,14 +21,14 @@ const SETTINGS = {
   'ipv4/conf/default/rp_filter': '0',
   'ipv4/conf/all/send_redirects': '0',
   'ipv4/conf/default/send_redirects': '0',
-  // Answers for every neighbour that it has a route to: the machines of a subnet share no Ethernet segment.
+  // Proxy ARP for every routable neighbour, because the machines in a subnet share no Ethernet segment.
   'ipv4/conf/default/proxy_arp': '1',
   'ipv4/neigh/default/proxy_delay': '0',
   'ipv6/conf/all/disable_ipv6': '1',
   'ipv6/conf/default/disable_ipv6': '1',
 };
 
-/** Pure: what the router of a VPC must hold. `cut` names the interfaces whose link is down. */
+/** Renders a VPC router's namespace. `cut` holds the ids of the interfaces whose link is down. Pure. */
 export function renderRouter(
   model: NetworkModel,
   vpc: VpcModel,
@@ -70,10 +70,10 @@ function renderAddresses(model: NetworkModel, vpc: VpcModel): Step[] {
   ];
 }
 
-/** The implicit local route: every interface by its address, and nothing else of the VPC's blocks. */
+/** The implicit local route: a host route per interface, and a blackhole for the rest of the VPC's CIDR blocks. */
 function renderLocalTable(model: NetworkModel, vpc: VpcModel): Step[] {
   const table = `table ${LOCAL_TABLE}`;
-  const interfaces = model.interfaces.filter((card) => card.vpcId === vpc.id);
+  const interfaces = model.interfaces.filter((nic) => nic.vpcId === vpc.id);
   return [
     ...vpc.cidrs.map((cidr) => route(`blackhole ${cidr}`, table, cidr)),
     route(
@@ -81,12 +81,12 @@ function renderLocalTable(model: NetworkModel, vpc: VpcModel): Step[] {
       table,
       `${RESOLVER_SERVICE_ADDRESS}/32`,
     ),
-    ...interfaces.flatMap((card): Step[] => {
-      const link = interfaceLink(card.id);
+    ...interfaces.flatMap((nic): Step[] => {
+      const link = interfaceLink(nic.id);
       return [
         { add: `link set ${link} up` },
-        { add: `neigh replace ${card.privateIp} lladdr ${card.macAddress} dev ${link} nud permanent` },
-        route(`${card.privateIp}/32 dev ${link}`, table, `${card.privateIp}/32`),
+        { add: `neigh replace ${nic.privateIp} lladdr ${nic.macAddress} dev ${link} nud permanent` },
+        route(`${nic.privateIp}/32 dev ${link}`, table, `${nic.privateIp}/32`),
       ];
     }),
   ];
@@ -98,12 +98,12 @@ function renderNatLink(model: NetworkModel, gateway: NatGatewayModel): Step[] {
   return [
     { add: `addr replace ${linkAddresses(gateway.id).router}/32 dev ${link}` },
     { add: `link set ${link} up` },
-    // Answers find the way back by the gateway's own subnet, which pod ranges need.
+    // Route replies with the table of the gateway's subnet, which is needed to reach pod CIDRs.
     ...(subnet === undefined ? [] : [rule(`iif ${link} lookup ${tableNumber(subnet.routeTableId)}`)]),
   ];
 }
 
-/** Which table a packet is routed by: the VPC's own addresses first, then the table of the subnet it comes from. */
+/** Policy routing: the VPC's local table first, then the route table of the packet's source subnet. */
 function renderRules(model: NetworkModel, vpc: VpcModel): Step[] {
   const subnets = new Map(model.subnets.map((subnet) => [subnet.id, subnet]));
   return [
@@ -112,12 +112,12 @@ function renderRules(model: NetworkModel, vpc: VpcModel): Step[] {
     { add: 'rule del priority 32766' },
     { add: 'rule del priority 32767' },
     ...model.interfaces
-      .filter((card) => card.vpcId === vpc.id)
-      .flatMap((card) => {
-        const subnet = subnets.get(card.subnetId);
+      .filter((nic) => nic.vpcId === vpc.id)
+      .flatMap((nic) => {
+        const subnet = subnets.get(nic.subnetId);
         return subnet === undefined
           ? []
-          : [rule(`iif ${interfaceLink(card.id)} lookup ${tableNumber(subnet.routeTableId)}`)];
+          : [rule(`iif ${interfaceLink(nic.id)} lookup ${tableNumber(subnet.routeTableId)}`)];
       }),
   ];
 }

@@ -1,13 +1,13 @@
 /**
- * Security groups as nftables chains: a group has a chain per direction, an interface a chain per direction that
- * visits its groups' chains and drops what none of them lets through. A new connection passes the sender's groups
- * (`goto admit`) and then the receiver's; replies pass because the router tracks connections.
+ * Renders security groups as nftables chains. Each group and each interface has one chain per direction. An interface's
+ * chain jumps to its groups' chains and drops what none of them allows. A new connection must pass the sender's groups
+ * (`goto admit`) and then the receiver's. Replies pass through connection tracking.
  */
 import type { InterfaceModel, SecurityGroupModel, SecurityRuleModel } from './model.ts';
 import { interfaceLink } from './names.ts';
 import { declareChain, declareSet } from './plan.ts';
 
-/** Chain that a packet goes to once the sender's groups let it leave. */
+/** The chain that a packet enters after the sender's egress rules allow it. */
 export const ADMIT = 'admit';
 
 type Direction = 'in' | 'out';
@@ -25,11 +25,11 @@ export function renderSecurityGroups(
   const members = groups.map((group) => renderMembers(group.id, interfaces));
   const inward = groups.map((group) => renderGroup('in', group, known));
   const outward = groups.map((group) => renderGroup('out', group, known));
-  const chains = interfaces.flatMap((card) => [
-    renderInterface('in', card, known),
-    renderInterface('out', card, known),
+  const chains = interfaces.flatMap((nic) => [
+    renderInterface('in', nic, known),
+    renderInterface('out', nic, known),
   ]);
-  // nft wants a chain declared before another refers to it; `admit` needs the inward ones, the outward ones need `admit`.
+  // nft requires a chain to be declared before use: `admit` refers to ingress chains, and egress chains refer to `admit`.
   return [
     ...members,
     ...inward,
@@ -47,15 +47,15 @@ export function interfaceVerdicts(
 ): readonly string[] {
   if (interfaces.length === 0) return [];
   const verdicts = interfaces.map(
-    (card) => `"${interfaceLink(card.id)}" : goto ${interfaceChain(direction, card.id)}`,
+    (nic) => `"${interfaceLink(nic.id)}" : goto ${interfaceChain(direction, nic.id)}`,
   );
   return [`${direction === 'out' ? 'iifname' : 'oifname'} vmap { ${verdicts.join(', ')} }`];
 }
 
 function renderMembers(groupId: string, interfaces: readonly InterfaceModel[]): string {
   const addresses = interfaces
-    .filter((card) => card.securityGroupIds.includes(groupId))
-    .map((card) => card.privateIp);
+    .filter((nic) => nic.securityGroupIds.includes(groupId))
+    .map((nic) => nic.privateIp);
   return declareSet('set', membersSet(groupId), 'ipv4_addr', addresses);
 }
 
@@ -69,23 +69,20 @@ function renderGroup(direction: Direction, group: SecurityGroupModel, known: Rea
   );
 }
 
-function renderInterface(direction: Direction, card: InterfaceModel, known: ReadonlySet<string>): string {
-  const jumps = card.securityGroupIds
+function renderInterface(direction: Direction, nic: InterfaceModel, known: ReadonlySet<string>): string {
+  const jumps = nic.securityGroupIds
     .filter((id) => known.has(id))
     .map((id) => `jump ${groupChain(direction, id)}`);
   const passes = direction === 'in' ? 'accept' : `goto ${ADMIT}`;
-  return declareChain(interfaceChain(direction, card.id), undefined, [
-    ...jumps,
-    card.isOpen ? passes : 'drop',
-  ]);
+  return declareChain(interfaceChain(direction, nic.id), undefined, [...jumps, nic.isOpen ? passes : 'drop']);
 }
 
 function renderAdmit(interfaces: readonly InterfaceModel[]): string {
-  // What goes to no interface of the VPC leaves it; which source may is decided before.
+  // A packet for no interface in the VPC is leaving it. Its source was already checked in the forward chain.
   return declareChain(ADMIT, undefined, [...interfaceVerdicts('in', interfaces), 'accept']);
 }
 
-/** The matches of a rule: none when it names a group that is gone, one otherwise. */
+/** The nft match for a rule: one entry, or none if the rule refers to a deleted group. */
 function renderRule(
   direction: Direction,
   rule: SecurityRuleModel,
@@ -96,7 +93,7 @@ function renderRule(
     if (!known.has(rule.peer.securityGroupId)) return [];
     return [[`${address} @${membersSet(rule.peer.securityGroupId)}`, ...renderProtocol(rule)]];
   }
-  // nft takes a prefix of length 0 for a syntax of its own; every address needs no match.
+  // A /0 prefix matches every address, so omit the match. nft would parse it specially.
   const peer = rule.peer.cidr.endsWith('/0') ? [] : [`${address} ${rule.peer.cidr}`];
   return [[...peer, ...renderProtocol(rule)]];
 }

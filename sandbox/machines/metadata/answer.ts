@@ -1,4 +1,4 @@
-/** One request to the metadata service and its answer, apart from sockets. */
+/** Handles instance metadata requests, independently of the HTTP server. */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { InstanceFacts, MetadataSource } from '../model.ts';
 import { MAX_TTL_SECONDS } from './tokens.ts';
@@ -6,7 +6,7 @@ import type { SessionTokens } from './tokens.ts';
 import { instanceTree, look } from './tree.ts';
 import type { Leaf } from './tree.ts';
 
-/** Versions of the service that clients in use ask for; each answers the same. */
+/** The API versions that clients request. All serve the same data. */
 const VERSIONS = [
   '2016-09-02',
   '2018-09-24',
@@ -25,7 +25,7 @@ export interface MetadataRequest {
   readonly path: string;
   readonly headers: IncomingHttpHeaders;
   readonly vpcId: string;
-  /** Source address of the connection: with the VPC it tells which instance asks. */
+  /** Source address of the connection. Together with the VPC, it identifies the instance. */
   readonly address: string;
 }
 
@@ -35,34 +35,35 @@ export interface MetadataAnswer {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-const refusal = (status: number, reason: string): MetadataAnswer => ({
+const errorResponse = (status: number, reason: string): MetadataAnswer => ({
   status,
   body: `${status} - ${reason}\n`,
 });
 
-/** Answers as IMDSv2 does: nothing without a token, and a token only to who is no proxy. */
+/** Behaves like IMDSv2: every request needs a token, and tokens are not issued to proxied requests. */
 export async function answer(
   request: MetadataRequest,
   source: MetadataSource,
   tokens: SessionTokens,
 ): Promise<MetadataAnswer> {
   const facts = await source.facts(request.vpcId, request.address);
-  if (facts === undefined) return refusal(404, 'Not Found');
+  if (facts === undefined) return errorResponse(404, 'Not Found');
   if (request.path === TOKEN_PATH) return grantToken(request, facts, tokens);
-  if (request.method !== 'GET' && request.method !== 'HEAD') return refusal(405, 'Method Not Allowed');
+  if (request.method !== 'GET' && request.method !== 'HEAD') return errorResponse(405, 'Method Not Allowed');
   const token = request.headers[TOKEN];
   if (typeof token !== 'string' || !tokens.valid(token, facts.instanceId))
-    return refusal(401, 'Unauthorized');
+    return errorResponse(401, 'Unauthorized');
   const body = await find(request.path, facts, source);
-  return body === undefined ? refusal(404, 'Not Found') : { status: 200, body };
+  return body === undefined ? errorResponse(404, 'Not Found') : { status: 200, body };
 }
 
 function grantToken(request: MetadataRequest, facts: InstanceFacts, tokens: SessionTokens): MetadataAnswer {
-  if (request.method !== 'PUT') return refusal(405, 'Method Not Allowed');
-  if (request.headers['x-forwarded-for'] !== undefined) return refusal(403, 'Forbidden');
-  const asked = request.headers[TTL];
-  const seconds = typeof asked === 'string' && /^\d{1,6}$/.test(asked) ? Number(asked) : 0;
-  if (seconds < 1 || seconds > MAX_TTL_SECONDS) return refusal(400, 'Bad Request');
+  if (request.method !== 'PUT') return errorResponse(405, 'Method Not Allowed');
+  if (request.headers['x-forwarded-for'] !== undefined) return errorResponse(403, 'Forbidden');
+  const requestedTtl = request.headers[TTL];
+  const seconds =
+    typeof requestedTtl === 'string' && /^\d{1,6}$/.test(requestedTtl) ? Number(requestedTtl) : 0;
+  if (seconds < 1 || seconds > MAX_TTL_SECONDS) return errorResponse(400, 'Bad Request');
   return { status: 200, body: tokens.issue(facts.instanceId, seconds), headers: { [TTL]: String(seconds) } };
 }
 
@@ -74,7 +75,7 @@ async function find(path: string, facts: InstanceFacts, source: MetadataSource):
   return look(tree, rest.map(decodeName).join('/'));
 }
 
-/** Tag keys may hold spaces; what is no valid escape stands for itself. */
+/** Tag keys may contain spaces. An invalid escape sequence is taken literally. */
 function decodeName(name: string): string {
   try {
     return decodeURIComponent(name);

@@ -1,4 +1,4 @@
-/** The instance metadata service: in every VPC's router at 169.254.169.254, answered by this process. */
+/** Serves the instance metadata service from this process, at 169.254.169.254 in every VPC's router namespace. */
 import { createServer } from 'node:http';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Server, Socket } from 'node:net';
@@ -10,13 +10,13 @@ import { listenInside } from './listen-inside.ts';
 import { SessionTokens } from './tokens.ts';
 
 export interface MetadataService {
-  /** Stops listening and hangs up. */
+  /** Stops listening and closes open connections. */
   close(): Promise<void>;
 }
 
 /**
- * Serves every VPC of the network, those of its current model and those that come: when `network.apply` has returned,
- * the service answers in them. Who asks is told by VPC and source address, which a machine cannot forge.
+ * Serves all current and future VPCs. The service is reachable in a VPC as soon as `network.apply` returns. Callers are
+ * identified by VPC and source address, which a machine cannot forge.
  */
 export async function openMetadata(options: {
   readonly network: ObservableNetwork;
@@ -74,7 +74,7 @@ async function respond(
     });
     response.end(found.body);
   } catch {
-    // The source failed; clients of the service take this for a reason to try again.
+    // The metadata source failed. Clients retry on a 500.
     response.writeHead(500).end();
   }
 }

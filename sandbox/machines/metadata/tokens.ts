@@ -1,11 +1,11 @@
-/** Session tokens of IMDSv2: bound to one instance, valid for as long as the caller asked, known to this process only. */
+/** IMDSv2 session tokens. Each is bound to one instance and one process, and expires after the requested TTL. */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 
 /** Six hours, as on EC2. */
 export const MAX_TTL_SECONDS = 21_600;
 
 export class SessionTokens {
-  /** A token of an earlier process is refused, and clients ask for a new one, as they must at expiry. */
+  /** Tokens from an earlier process are rejected. Clients then request a new one, as they do on expiry. */
   readonly #key = randomBytes(32);
   readonly #now: () => number;
 

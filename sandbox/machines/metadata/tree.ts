@@ -1,8 +1,8 @@
-/** The metadata of an instance as a tree of paths: folders list their entries, leaves hold text. */
+/** An instance's metadata as a tree of paths. Folders list their entries, and leaves hold content. */
 import type { InstanceFacts, RoleCredentials } from '../model.ts';
 
 export type Leaf = string | Uint8Array;
-/** A leaf may be worked out when it is asked for; undefined means that there is no such path (now). */
+/** A leaf may be computed on request. Undefined means that the path does not currently exist. */
 export type Entry = Leaf | (() => Promise<Leaf | undefined>) | Folder;
 export interface Folder {
   readonly [name: string]: Entry | undefined;
@@ -11,11 +11,11 @@ export interface Folder {
 const isFolder = (entry: Entry): entry is Folder =>
   typeof entry === 'object' && !(entry instanceof Uint8Array);
 
-/** What a path holds: a leaf's content, or a folder's entries, one a line; with or without a slash at its end. */
+/** Returns a leaf's content, or a folder's entries one per line. A trailing slash is ignored. */
 export async function look(root: Folder, path: string): Promise<Leaf | undefined> {
   let entry: Entry | undefined = root;
   for (const name of path.split('/').filter((part) => part !== '')) {
-    // Only what the tree itself holds: names like `constructor` are no entries.
+    // Own properties only, so that names like `constructor` do not resolve.
     entry = entry !== undefined && isFolder(entry) && Object.hasOwn(entry, name) ? entry[name] : undefined;
   }
   if (entry === undefined) return undefined;
@@ -28,7 +28,7 @@ function list(folder: Folder): string {
   return entries.map(([name, entry]) => (isFolder(entry) ? `${name}/` : name)).join('\n');
 }
 
-/** Everything below one version of the service, e.g. `latest/`. */
+/** The tree under one API version, such as `latest/`. */
 export function instanceTree(
   facts: InstanceFacts,
   credentials: () => Promise<RoleCredentials | undefined>,
