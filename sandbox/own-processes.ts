@@ -1,4 +1,4 @@
-/** zonewright's own processes in a sandbox: workers, and what lets machines reach Temporal. */
+/** zonewright's own processes in a sandbox: the Temporal workers and the zone proxy. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { modulePath } from '../bin/installation.ts';
@@ -8,8 +8,8 @@ import type { Service } from './services.ts';
 import { logFolder, readFrontSettings } from './state.ts';
 
 const WORKERS = modulePath('workers/main.ts');
-/** Workers wait as long as this AWS needs; what the user has set goes before. */
-const paceOf = (home: string) => {
+/** Worker timeouts that match the sandbox's AWS profile. Variables set by the user take precedence. */
+const timeoutEnvironment = (home: string) => {
   const { aws, speed } = readFrontSettings(home);
   const { windowMs } = faster(PROFILES[aws], speed);
   return {
@@ -19,15 +19,15 @@ const paceOf = (home: string) => {
     ZONEWRIGHT_POLL_MS: process.env['ZONEWRIGHT_POLL_MS'] ?? '500',
   };
 };
-/** Loading leaves garbage; a smaller young generation gives 50 MB of it back to the computer. */
-const SPARING = '--max-semi-space-size=4';
+/** Module loading produces a lot of garbage. A smaller young generation saves 50 MB of memory. */
+const SMALL_HEAP_FLAG = '--max-semi-space-size=4';
 const workers: Service = {
   name: 'workers',
   tools: [],
   launch: ({ home, state }) => ({
     command: process.execPath,
-    args: [SPARING, WORKERS, '--take-over', '--metrics', state.workerMetrics],
-    env: { ...paceOf(home), ZONEWRIGHT_CONTEXT: 'sandbox', ZONEWRIGHT_SANDBOX_HOME: home },
+    args: [SMALL_HEAP_FLAG, WORKERS, '--take-over', '--metrics', state.workerMetrics],
+    env: { ...timeoutEnvironment(home), ZONEWRIGHT_CONTEXT: 'sandbox', ZONEWRIGHT_SANDBOX_HOME: home },
     listens: [state.workerMetrics],
   }),
   ready: async ({ home }) =>
@@ -37,13 +37,13 @@ const workers: Service = {
 };
 
 const ZONE_PROXY = modulePath('workers/zone-proxy.ts');
-/** All that machines reach of Temporal. */
+/** The only route from machines to Temporal. */
 export const zoneProxy: Service = {
   name: 'zone-proxy',
   tools: [],
   launch: ({ home, state }) => ({
     command: process.execPath,
-    args: [SPARING, ZONE_PROXY],
+    args: [SMALL_HEAP_FLAG, ZONE_PROXY],
     env: { ZONEWRIGHT_CONTEXT: 'sandbox', ZONEWRIGHT_SANDBOX_HOME: home },
     listens: [state.zoneProxy],
   }),
@@ -52,5 +52,5 @@ export const zoneProxy: Service = {
   outlived: true,
 };
 
-/** Started once the environment is there. */
+/** Started after the environment's bucket, hosted zone and roles exist. */
 export const WORKER_PROCESSES: readonly Service[] = existsSync(WORKERS) ? [workers] : [];

@@ -1,4 +1,4 @@
-/** What must hold before the sandbox starts anything. */
+/** Checks the host's requirements before the sandbox starts anything. */
 import { existsSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -6,12 +6,12 @@ import { SandboxError } from './errors.ts';
 
 const GIB = 2 ** 30;
 const NEEDED_GIB = 3;
-const ELSEWHERE = 'run "docker compose up sandbox-ui" or use real accounts instead';
+const ALTERNATIVES = 'run "docker compose up sandbox-ui" or use real accounts instead';
 
 export interface Computer {
   readonly platform: string;
   readonly uid: number | undefined;
-  /** Bytes that can be written below the sandbox's home. */
+  /** Free disk space for the sandbox's state folder. */
   readonly freeBytes: number;
 }
 
@@ -27,13 +27,13 @@ export function checkComputer({ platform, uid, freeBytes }: Computer, home: stri
   if (platform !== 'linux') {
     throw new SandboxError(
       'not-linux',
-      `Cannot start the sandbox on "${platform}": expected Linux; ${ELSEWHERE}`,
+      `Cannot start the sandbox on "${platform}": expected Linux; ${ALTERNATIVES}`,
     );
   }
   if (uid !== 0) {
     throw new SandboxError(
       'not-root',
-      `Cannot start the sandbox as user ${uid}: expected root; ${ELSEWHERE}`,
+      `Cannot start the sandbox as user ${uid}: expected root; ${ALTERNATIVES}`,
     );
   }
   if (freeBytes < NEEDED_GIB * GIB) {

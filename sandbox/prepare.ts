@@ -1,4 +1,4 @@
-/** Chooses what a sandbox is: its addresses, ports, credentials and names. */
+/** Chooses a new sandbox's addresses, ports, credentials and names. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,15 +26,15 @@ const ACCOUNT = '123456789012';
 const LOOPBACK = '127.0.0.1';
 
 export interface Wishes {
-  /** First of consecutive ports to use, instead of free ones of the sandbox's own choice. */
+  /** First port of a consecutive range to use. Default: any free ports. */
   readonly basePort?: number;
-  /** How AWS treats the account; `usual` without it. */
+  /** The AWS profile to simulate. Default: `usual`. */
   readonly aws?: ProfileName;
-  /** How many times as fast as there what AWS does takes place, and what workers wait for it; 1 without it. */
+  /** Speed-up factor for the simulated AWS delays and the Temporal workers' waits. Default: 1. */
   readonly speed?: number;
 }
 
-/** Writes down all that is chosen, before the first process starts. */
+/** Writes the state, proxy settings and context files. Runs before the first process starts. */
 export async function prepare(home: string, { basePort, aws = 'usual', speed = 1 }: Wishes): Promise<void> {
   const index = await reserveIndex(home);
   raiseKernelLimits();
@@ -46,7 +46,7 @@ export async function prepare(home: string, { basePort, aws = 'usual', speed = 1
   );
   makeStore(home);
   mkdirSync(join(home, 'images'), { recursive: true });
-  const front: FrontSettings = {
+  const proxySettings: FrontSettings = {
     aws,
     speed,
     motoUrl: `http://${LOOPBACK}:${ports.moto}`,
@@ -75,12 +75,12 @@ export async function prepare(home: string, { basePort, aws = 'usual', speed = 1
     processes: [],
   };
   makeZoneProxyIdentity(home, TEMPORAL_SERVICE_ADDRESS);
-  writePrivate(frontSettingsPath(home), front);
+  writePrivate(frontSettingsPath(home), proxySettings);
   writePrivate(statePath(home), state);
   writePrivate(sandboxContextFile(home), contextOf(home, state));
 }
 
-/** How clients and workers reach this sandbox. */
+/** Builds the context that clients and Temporal workers use to reach this sandbox. */
 export function contextOf(home: string, state: SandboxState): ContextFile {
   const { region, awsEndpoint: endpoint, accessKeyId, secretAccessKey, namespace } = state;
   return {
@@ -106,6 +106,6 @@ export function contextOf(home: string, state: SandboxState): ContextFile {
   };
 }
 
-/** Of the form that AWS uses: 20 characters, 40 characters. */
+/** Same lengths as AWS keys: 20 and 40 characters. */
 const accessKey = (): string => `AKIA${randomBytes(8).toString('hex').toUpperCase()}`;
 const secretKey = (): string => randomBytes(30).toString('base64url');

@@ -1,8 +1,8 @@
-/** Whether a service answers yet. */
+/** Readiness probes for the sandbox's services. */
 import { connect } from 'node:net';
 import { fetch } from 'undici';
 
-/** Whether a URL answers with a success. */
+/** Whether a GET of the URL returns a 2xx status. */
 export async function answers(url: string): Promise<boolean> {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(2_000) });
@@ -13,7 +13,7 @@ export async function answers(url: string): Promise<boolean> {
   }
 }
 
-/** Whether something listens at `host:port`. */
+/** Whether `host:port` accepts TCP connections. */
 export function accepts(address: string): Promise<boolean> {
   const [host = '', port = ''] = address.split(':');
   const { promise, resolve } = Promise.withResolvers<boolean>();

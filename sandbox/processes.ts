@@ -1,4 +1,4 @@
-/** Finds and ends the processes of a sandbox, by way of /proc. */
+/** Finds and stops a sandbox's processes through /proc. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { identityOf, isAlive, type ProcessIdentity } from '../toolchain/process-identity.ts';
@@ -18,10 +18,10 @@ export function residentBytes(pid: number): number | undefined {
   }
 }
 
-/** In the environment of every process that a sandbox starts, and so of what those start: how `down` finds them. */
+/** Environment variable set on every sandbox process and inherited by its children. `down` uses it to find them. */
 export const MARK = 'ZONEWRIGHT_SANDBOX_PROCESS';
 
-/** Processes of the sandbox with this home, also those that its state file does not know. */
+/** Lists the processes of the sandbox in `home`, including those missing from its state file. */
 export function markedProcesses(home: string): ProcessIdentity[] {
   const mark = `${MARK}=${home}`;
   const found: ProcessIdentity[] = [];
@@ -43,8 +43,8 @@ function environmentOf(pid: number): string[] {
 }
 
 /**
- * Ends exactly these processes: SIGTERM, and SIGKILL to those left after `graceMs`.
- * @throws {Error} when one survives that
+ * Sends SIGTERM to exactly these processes, then SIGKILL to those still running after `graceMs`.
+ * @throws {Error} if a process survives SIGKILL
  */
 export async function endProcesses(processes: readonly ProcessIdentity[], graceMs: number): Promise<void> {
   signal(processes, 'SIGTERM');

@@ -1,4 +1,4 @@
-/** Takes the sandbox down and forgets the images that were baked in it, too. */
+/** Takes the sandbox down and also deletes the images that were baked in it. */
 import { existsSync, rmSync } from 'node:fs';
 import { down, type DownOptions } from './down.ts';
 import { imagesFolder, sandboxHome } from './state.ts';

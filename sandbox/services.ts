@@ -1,4 +1,4 @@
-/** The sandbox's long-lived processes, in the order of their start. Adding one is a row here. */
+/** Defines the sandbox's long-running server processes, in start order. */
 import { join } from 'node:path';
 import { modulePath } from '../bin/installation.ts';
 import { accepts, answers } from './probes.ts';
@@ -21,13 +21,13 @@ export interface ServiceContext {
 
 export interface Service {
   readonly name: string;
-  /** Obtained before anything starts. */
+  /** The tools that it needs. They are obtained before any service starts. */
   readonly tools: readonly ToolName[];
   launch(context: ServiceContext): Launch;
-  /** True once it answers; a service without it counts as ready while it runs. */
+  /** Readiness probe. Default: the service is ready as soon as it runs. */
   readonly ready?: (context: ServiceContext) => Promise<boolean>;
   readonly readyTimeoutMs: number;
-  /** What it knows lies on disk or with others, so that it can be started again in a sandbox that is up. */
+  /** True if its state survives a crash, so it can be restarted in a running sandbox. */
   readonly outlived?: true;
 }
 
@@ -46,11 +46,11 @@ const emulator: Service = {
     return { command: tool(context, 'moto'), args: ['-H', hostname, '-p', port], listens: [host] };
   },
   ready: ({ home }) => answers(`${readFrontSettings(home).motoUrl}/moto-api/`),
-  // It loads some thousand files of Python, which a busy computer takes its time for.
+  // moto imports thousands of Python files, which is slow on a busy host.
   readyTimeoutMs: 120_000,
 };
 
-const objects: Service = {
+const s3Server: Service = {
   name: 's3',
   tools: ['versitygw'],
   launch: (context) => {
@@ -77,7 +77,7 @@ const front: Service = {
     listens: [new URL(state.awsEndpoint).host],
   }),
   ready: ({ state }) => answers(`${state.awsEndpoint}/_sandbox/health`),
-  // The first one builds the source image.
+  // The first start builds the source image.
   readyTimeoutMs: 300_000,
 };
 
@@ -133,5 +133,5 @@ const temporal: Service = {
   outlived: true,
 };
 
-/** Started before the environment's basics exist. */
-export const SERVERS: readonly Service[] = [emulator, objects, front, temporal];
+/** Started before the environment's bucket, hosted zone and roles are created. */
+export const SERVERS: readonly Service[] = [emulator, s3Server, front, temporal];

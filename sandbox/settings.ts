@@ -1,6 +1,6 @@
 import { SANDBOX_KUBERNETES } from '../toolchain/kubernetes.ts';
 
-/** What is the same in every sandbox, and therefore known before one is up. */
+/** Settings that are the same in every sandbox, so they are available before one is started. */
 export const SANDBOX_ENVIRONMENT = {
   name: 'dev',
   domain: 'dev.zonewright.test',

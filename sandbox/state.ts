@@ -1,4 +1,4 @@
-/** What is written down about a sandbox while it runs, in its home. */
+/** The files in which a running sandbox records its state, inside its state folder (`home`). */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ContextFile, sandboxHomeIn } from '../domain/context.ts';
@@ -14,24 +14,24 @@ export interface SandboxState {
   readonly addresses: SandboxAddresses;
   readonly region: string;
   readonly accountId: string;
-  /** Base URL of the AWS front as the computer sees it. */
+  /** Base URL of the AWS API proxy, as seen from the host. */
   readonly awsEndpoint: string;
   readonly temporalAddress: string;
-  /** Where the proxy listens by which machines reach Temporal. */
+  /** Listen address of the zone proxy, through which machines reach Temporal. */
   readonly zoneProxy: string;
   readonly temporalUi: string;
-  /** `host:port` at which the workers show their metrics. */
+  /** `host:port` of the Temporal workers' metrics endpoint. */
   readonly workerMetrics: string;
   readonly namespace: string;
-  /** Credentials of an administrator of the sandbox's account; they open nothing else. */
+  /** Administrator credentials. They are valid only in this sandbox's simulated account. */
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   /** Zone store of the sandbox's environment. */
   readonly bucket: string;
   readonly environmentDomain: string;
-  /** The AMI that recipes start from. */
+  /** Name of the source AMI for image recipes. */
   readonly sourceImageName: string;
-  /** Long-lived processes: name, pid, start time in clock ticks (tells a reused pid), log file. */
+  /** The long-running processes. The start time in clock ticks guards against pid reuse. */
   readonly processes: readonly SandboxProcess[];
 }
 
@@ -40,17 +40,17 @@ export interface SandboxProcess {
   readonly pid: number;
   readonly startTicks: string;
   readonly log: string;
-  /** `host:port` of what it serves, where it serves anything. */
+  /** The `host:port` addresses that the process listens on. */
   readonly listens: readonly string[];
-  /** True when it can be started again beside the rest: what it knows is not lost with it. */
+  /** True if the process can be restarted on its own, because its state survives a crash. */
   readonly outlived: boolean;
 }
 
-/** Contents of `<home>/front.json`: what only the AWS front needs to know. */
+/** Contents of `<home>/front.json`: settings of the AWS API proxy. */
 export interface FrontSettings {
-  /** How AWS treats the account. */
+  /** The simulated AWS profile. */
   readonly aws: ProfileName;
-  /** How many times as fast as there all of it goes. */
+  /** Speed-up factor for the profile's delays. */
   readonly speed: number;
   readonly motoUrl: string;
   readonly s3Url: string;
@@ -62,7 +62,7 @@ export interface FrontSettings {
 export const statePath = (home: string): string => join(home, 'sandbox.json');
 export const frontSettingsPath = (home: string): string => join(home, 'front.json');
 export const logFolder = (home: string): string => join(home, 'log');
-/** Layers of images outlive `down`; only `reset` removes them. */
+/** Image layers survive `down`. Only `reset` removes them. */
 export const imagesFolder = (home: string): string => join(home, 'images');
 
 export function readState(home: string = sandboxHome()): SandboxState | undefined {
@@ -77,7 +77,7 @@ export function readState(home: string = sandboxHome()): SandboxState | undefine
 export const readFrontSettings = (home: string): FrontSettings =>
   JSON.parse(readFileSync(frontSettingsPath(home), 'utf8')) as FrontSettings;
 
-/** Writes a file that holds credentials: readable by its owner only, whole or not at all. */
+/** Atomically writes a file that contains credentials, readable only by its owner. */
 export function writePrivate(path: string, contents: SandboxState | FrontSettings | ContextFile): void {
   const draft = `${path}.${process.pid}.draft`;
   writeFileSync(draft, `${JSON.stringify(contents, null, 2)}\n`, { mode: 0o600 });

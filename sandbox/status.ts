@@ -1,4 +1,4 @@
-/** How the sandbox is: its processes, what it serves where, its machines and how much room it takes. */
+/** Reports the sandbox's status: its processes, endpoints, AWS resources and disk usage. */
 import { existsSync } from 'node:fs';
 import { fetch } from 'undici';
 import { isAlive, residentBytes } from './processes.ts';
@@ -10,18 +10,18 @@ export interface ProcessStatus extends SandboxProcess {
   readonly residentBytes?: number;
 }
 
-/** Without the administrator's credentials, so that it can be printed. */
+/** The sandbox's settings, without the administrator's credentials. */
 export type SandboxSummary = Omit<SandboxState, 'accessKeyId' | 'secretAccessKey' | 'processes'>;
 
 export interface SandboxStatus {
   readonly home: string;
-  /** `partly` when some of its processes have died. */
+  /** `partly` if some of the sandbox's processes have died. */
   readonly state: 'down' | 'up' | 'partly';
-  /** How to have it whole again, where some of it has died. */
+  /** How to recover, if some processes have died. */
   readonly repair?: string;
   readonly sandbox?: SandboxSummary;
   readonly processes: readonly ProcessStatus[];
-  /** What the AWS front says about its resources; absent while it does not answer. */
+  /** The resources in the simulated account. Absent if the AWS API proxy is not responding. */
   readonly inventory?: unknown;
   readonly diskBytes: number;
 }
@@ -34,7 +34,7 @@ export async function status({
   if (!state) return { home, state: 'down', processes: [], diskBytes };
   const { accessKeyId: _id, secretAccessKey: _secret, processes: recorded, ...sandbox } = state;
   const processes = recorded.map(statusOf);
-  const inventory = await askInventory(state);
+  const inventory = await fetchInventory(state);
   const repair = repairOf(processes);
   return {
     home,
@@ -50,13 +50,13 @@ function repairOf(processes: readonly ProcessStatus[]): string | undefined {
   const dead = processes.filter(({ alive }) => !alive);
   const names = (all: readonly ProcessStatus[]): string => all.map(({ name }) => name).join(', ');
   if (dead.length === processes.length)
-    return '"zonewright sandbox up" makes a new one: nothing of this one runs';
+    return '"zonewright sandbox up" creates a new sandbox: no process of this one is running';
   const lost = dead.filter(({ outlived }) => !outlived);
   if (lost.length > 0)
-    return `"zonewright sandbox down", then "up": what ${names(lost)} knew of the account is lost`;
+    return `"zonewright sandbox down", then "up": the account state held by ${names(lost)} is lost`;
   return dead.length === 0
     ? undefined
-    : `"zonewright sandbox up" starts ${names(dead)} again beside the rest`;
+    : `"zonewright sandbox up" restarts ${names(dead)} and keeps the other processes running`;
 }
 
 function statusOf(running: SandboxProcess): ProcessStatus {
@@ -65,16 +65,16 @@ function statusOf(running: SandboxProcess): ProcessStatus {
   return { ...running, alive, ...(bytes !== undefined && { residentBytes: bytes }) };
 }
 
-async function askInventory({ awsEndpoint }: SandboxState): Promise<unknown> {
+async function fetchInventory({ awsEndpoint }: SandboxState): Promise<unknown> {
   try {
     const response = await fetch(`${awsEndpoint}/_sandbox/inventory`, { signal: AbortSignal.timeout(3_000) });
     return response.ok ? await response.json() : undefined;
   } catch {
-    return undefined; // the front is down, which its process says
+    return undefined; // The proxy is down, which the process list already shows.
   }
 }
 
-/** What lies below the home on its own file system; a file may vanish while it is counted. */
+/** Disk usage of the state folder, excluding other file systems. Tolerates files that vanish during the count. */
 async function diskUse(home: string): Promise<number> {
   if (!existsSync(home)) return 0;
   const script = 'du -sx --block-size=1 "$1" 2>/dev/null | cut -f1';

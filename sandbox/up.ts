@@ -1,4 +1,4 @@
-/** Brings the sandbox up: chooses addresses, starts its processes, makes the environment in it. */
+/** Starts the sandbox: chooses addresses, starts its processes and creates the environment's AWS resources. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { takeDown } from './down.ts';
@@ -17,7 +17,7 @@ import { withLock } from '../toolchain/lock.ts';
 export interface SandboxProgress {
   readonly step: string;
   readonly state: 'running' | 'done';
-  /** What is happening inside the step, where it has something to say. */
+  /** Optional detail about the step's progress. */
   readonly message?: string;
   readonly elapsedMs: number;
 }
@@ -28,22 +28,22 @@ export interface UpOptions extends Wishes {
   readonly signal?: AbortSignal;
   /** Receives the progress of the sandbox's tools in place of `onProgress`, for a caller that obtains other tools at the same time. */
   readonly onToolProgress?: (progress: Progress) => void;
-  /** What to run; tests run their own. */
+  /** Overrides of the services to run, for tests. */
   readonly servers?: readonly Service[];
   readonly workers?: readonly Service[];
   readonly environment?: (state: SandboxState) => Promise<void>;
 }
 
-/** The servers that must answer before a server starts. All others start at once. */
+/** The servers that must be ready before each server starts. Servers not listed here start immediately. */
 const DEPENDENCIES: Readonly<Record<string, readonly string[]>> = {
   front: ['moto', 's3'],
-  // It listens on an address that the front creates.
+  // The zone proxy listens on an address that the AWS API proxy process (`front`) creates.
   'zone-proxy': ['front', 'temporal'],
 };
 
 /**
- * Starts everything and returns once it answers. The processes live on when the caller ends.
- * What was started is taken down again when anything fails. Of a sandbox that is up, what has died is started again.
+ * Starts all services and returns once they are ready. They keep running after the caller exits. On failure, everything is
+ * taken down again. If the sandbox is already up, only its dead services are restarted.
  * @throws {SandboxError}
  */
 export async function up(options: UpOptions = {}): Promise<SandboxState> {
@@ -56,15 +56,15 @@ export async function up(options: UpOptions = {}): Promise<SandboxState> {
 async function bringUp(home: string, options: UpOptions): Promise<SandboxState> {
   const servers = options.servers ?? [...SERVERS, zoneProxy];
   const workers = options.workers ?? WORKER_PROCESSES;
-  const run = new Run(home, options, [...servers, ...workers]);
-  const dead = deadOf(home, [...servers, ...workers]);
+  const run = new Startup(home, options, [...servers, ...workers]);
+  const dead = restartableServices(home, [...servers, ...workers]);
   const wanted = dead ?? [...servers, ...workers];
-  const tools = await run.step('tools', (say) => obtainTools(wanted, options, say));
+  const tools = await run.step('tools', (report) => obtainTools(wanted, options, report));
   if (dead !== undefined) {
     for (const service of dead) await run.start(service, tools);
     return stateOf(home);
   }
-  // Also of a sandbox that was killed together with its state file.
+  // Clean up first, in case an earlier sandbox was killed and its state file is gone.
   await takeDown(home);
   try {
     await prepare(home, options);
@@ -79,30 +79,30 @@ async function bringUp(home: string, options: UpOptions): Promise<SandboxState> 
 }
 
 /**
- * What has died of a sandbox that is up and can be started again beside the rest; undefined when none is up.
- * @throws {SandboxError} `already-up` when all of it runs, or when what died took the account along
+ * Returns the dead services that can be restarted in a running sandbox, or undefined if no sandbox is running.
+ * @throws {SandboxError} `already-up` if all services are running, or if a dead service lost the account's state
  */
-function deadOf(home: string, services: readonly Service[]): readonly Service[] | undefined {
+function restartableServices(home: string, services: readonly Service[]): readonly Service[] | undefined {
   const alive = readState(home)?.processes.filter(isAlive) ?? [];
   if (alive.length === 0) return undefined;
   const dead = services.filter(({ name }) => alive.every((process) => process.name !== name));
   const lost = dead.filter(({ outlived }) => outlived !== true);
   if (dead.length > 0 && lost.length === 0) return dead;
   const names = (all: readonly { readonly name: string }[]): string => all.map(({ name }) => name).join(', ');
-  const ended = lost.length === 0 ? '' : ` but for ${names(lost)}, which cannot be started again alone`;
+  const ended = lost.length === 0 ? '' : ` except for ${names(lost)}, which cannot be restarted separately`;
   throw new SandboxError(
     'already-up',
-    `Cannot start the sandbox in "${home}": it is up (${names(alive)})${ended}, expected none; run: zonewright sandbox down`,
+    `Cannot start the sandbox in "${home}": it is already up (${names(alive)})${ended}; run: zonewright sandbox down`,
   );
 }
 
 function obtainTools(
   services: readonly Service[],
   { signal, onToolProgress }: UpOptions,
-  say: (message: string) => void,
+  report: (message: string) => void,
 ): Promise<Partial<Record<ToolName, string>>> {
   const names = [...new Set(services.flatMap((service) => service.tools))];
-  return obtainAll(names, { onProgress: onToolProgress ?? outlook(say), ...(signal && { signal }) });
+  return obtainAll(names, { onProgress: onToolProgress ?? outlook(report), ...(signal && { signal }) });
 }
 
 function stateOf(home: string): SandboxState {
@@ -112,8 +112,8 @@ function stateOf(home: string): SandboxState {
   return state;
 }
 
-/** One start: says how it goes and keeps the state file at what runs. */
-class Run {
+/** One startup. Reports progress and records each started process in the state file. */
+class Startup {
   readonly #home: string;
   readonly #options: UpOptions;
   /** The state file lists processes in this order, and `down` stops them in reverse. */
@@ -125,9 +125,9 @@ class Run {
     this.#options = options;
   }
 
-  async step<T>(step: string, body: (say: (message: string) => void) => Promise<T>): Promise<T> {
+  async step<T>(step: string, body: (report: (message: string) => void) => Promise<T>): Promise<T> {
     const began = performance.now();
-    const tell = (state: SandboxProgress['state'], message?: string) =>
+    const emit = (state: SandboxProgress['state'], message?: string) =>
       this.#options.onProgress?.({
         step,
         state,
@@ -135,9 +135,9 @@ class Run {
         ...(message !== undefined && { message }),
       });
     this.#options.signal?.throwIfAborted();
-    tell('running');
-    const result = await body((message) => tell('running', message));
-    tell('done');
+    emit('running');
+    const result = await body((message) => emit('running', message));
+    emit('done');
     return result;
   }
 

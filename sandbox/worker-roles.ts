@@ -1,4 +1,4 @@
-/** Roles that the sandbox's workers run under, as docs/aws.md has them made in an account. */
+/** Creates the IAM roles of the sandbox's Temporal workers, as docs/aws.md describes for a real account. */
 import {
   AttachRolePolicyCommand,
   CreatePolicyCommand,
@@ -20,13 +20,13 @@ export const placeOf = ({ region, accountId, bucket }: SandboxState): PolicyPlac
 
 const roleName = (role: WorkerRole): string => `zonewright-worker-${role}`;
 
-/** ARNs by the worker that takes the role on. */
+/** The role ARN that each Temporal worker assumes. */
 export const workerRoles = ({ accountId }: PolicyPlace): Record<WorkerRole, string> =>
   Object.fromEntries(
     WORKER_ROLES.map((role) => [role, `arn:aws:iam::${accountId}:role/${roleName(role)}`]),
   ) as Record<WorkerRole, string>;
 
-/** @param trusted ARNs that may assume the roles besides EC2, as `aws setup --trust` takes them */
+/** @param trusted ARNs that may assume the roles in addition to EC2, like `aws setup --trust` */
 export async function createWorkerRoles(
   connection: IAMClientConfig,
   place: PolicyPlace,

@@ -1,4 +1,4 @@
-/** The certificate of the sandbox's zone proxy: its own authority, which only this sandbox's machines are told of. */
+/** Creates the zone proxy's self-signed certificate, which only this sandbox's machines trust. */
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ export const zoneProxyFiles = (home: string) => ({
   keyFile: join(home, 'zone-proxy.key'),
 });
 
-/** @param address where machines reach it */
+/** @param address the IP address at which machines reach the zone proxy */
 export function makeZoneProxyIdentity(home: string, address: string): void {
   const keys = generateKeyPairSync('rsa', {
     modulusLength: 2048,

@@ -1,4 +1,4 @@
-/** The programs of `examples/add-ons.yaml`: `charts/` as their projects have them, and `images.tar`, since tests reach no registry. */
+/** Builds the add-ons in `examples/add-ons.yaml`: their upstream `charts/`, and `images.tar` because tests have no registry. */
 import { cpSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { goPackage, moduleFolder } from './go-module.ts';
@@ -8,10 +8,10 @@ import { saveImages } from './save-images.ts';
 import type { Package, Tool } from './tool.ts';
 
 const NAME = 'add-ons';
-/** Of the cloud controller, which follows that of Kubernetes. */
+/** The cloud controller's version, which tracks the Kubernetes version. */
 const VERSION = '1.36.2';
 
-/** Each is the image `zonewright.dev/<name>:1`. */
+/** Each program becomes the image `zonewright.dev/<name>:1`. */
 const PROGRAMS = {
   'metrics-server': 'sigs.k8s.io/metrics-server/cmd/metrics-server',
   netpol: 'sigs.k8s.io/kube-network-policies/cmd',
@@ -22,9 +22,9 @@ const PROGRAMS = {
   'csi-registrar': 'github.com/kubernetes-csi/node-driver-registrar/cmd/csi-node-driver-registrar',
   livenessprobe: 'github.com/kubernetes-csi/livenessprobe/cmd/livenessprobe',
 };
-/** What the EBS driver formats and mounts with, and what runs the dashboard. */
+/** The EBS driver's formatting and mount tools, and Python for the dashboard. */
 const PACKAGES = ['e2fsprogs', 'mount', 'util-linux', 'python3'];
-/** Of that Debian. */
+/** The Python version in that Debian suite. */
 const PYTHON = '3.11';
 const DASHBOARD = 'kube-web-view';
 
@@ -32,11 +32,11 @@ const IMAGES = {
   ...Object.fromEntries(
     Object.keys(PROGRAMS).map((name) => [
       `zonewright.dev/${name}:1`,
-      // The chart of netpol names the program among the arguments.
+      // The netpol chart passes the program name in its arguments.
       { Env: ['PATH=/bin:/sbin'], ...(name === 'netpol' ? {} : { Entrypoint: [name] }) },
     ]),
   ),
-  // By the name of its maker's image, so that its manifest is applied as it is.
+  // Uses the upstream image name, so the upstream manifest applies unchanged.
   [`hjacobs/${DASHBOARD}:21.2.0`]: {
     Env: ['PYTHONPATH=/packages'],
     Entrypoint: ['/usr/bin/python3', '-m', 'kube_web'],
@@ -65,7 +65,7 @@ const imagesAndCharts: Package = {
     const root = join(folder, 'root');
     await debootstrap('extract', PACKAGES, root, context);
     await installLocked(DASHBOARD, join(root, 'packages'), await needPython(context), context, PYTHON);
-    // One by one: Go would call two of them "cmd".
+    // Build one at a time, because Go would name two of the binaries "cmd".
     for (const [name, path] of Object.entries(PROGRAMS))
       await built({ [name]: path }).make(join(root, 'bin'), context, finalFolder);
     await saveImages(folder, root, IMAGES, context);

@@ -4,7 +4,7 @@ import type { Tool } from './tool.ts';
 const VERSION = '1.8.5';
 const PROJECT = 'github.com/argoproj/argo-rollouts';
 
-/** The controller that `npm run bench -- hollow-roll` compares rolls with; nothing else needs it. */
+/** The Argo Rollouts controller. Only `npm run bench -- hollow-roll` uses it, as a comparison. */
 export const argoRollouts: Tool = {
   name: 'argo-rollouts',
   version: VERSION,

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { debootstrap, SUITE } from './mmdebstrap.ts';
 import type { Package, Tool } from './tool.ts';
 
-/** Without python3-cffi-backend cloud-init stays unconfigured. */
+/** Packages of the machines' base system. cloud-init stays unconfigured without python3-cffi-backend. */
 export const BASE_PACKAGES = [
   'apparmor',
   'busybox-static',
@@ -35,7 +35,7 @@ export const BASE_PACKAGES = [
   'udev',
 ];
 
-/** A pristine root file system of these packages; apt verifies it by the archive's signature. */
+/** A clean Debian root file system with these packages. apt verifies them against the archive's signature. */
 export function debianRoot(name: string, packages: readonly string[]): Tool {
   const root: Package = {
     name,

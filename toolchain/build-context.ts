@@ -1,4 +1,4 @@
-/** Gives a package what it needs to be made, and repeats its progress while a step takes long. */
+/** Creates the `BuildContext` for obtaining a tool, and repeats its last progress report during long steps. */
 import { outlook } from './outlook.ts';
 import { thisPlatform } from './platform.ts';
 import { runCommand } from './run.ts';
@@ -15,16 +15,16 @@ export function openBuildContext(
 ): { context: BuildContext; close: () => void } {
   const began = performance.now();
   const report = options.onProgress ?? reportToStderr;
-  // Tools that come in one package, such as the Kubernetes programs, are reported once.
+  // Tools that share a package, such as the Kubernetes programs, are reported once.
   const tool = source.kind === 'packages' ? (source.packages[0]?.name ?? name) : name;
   let current: Pick<Progress, 'message' | 'seconds'> | undefined;
-  const tell = (): void => {
+  const emitProgress = (): void => {
     if (current) report({ tool, ...current, elapsedMs: performance.now() - began });
   };
-  const timer = setInterval(tell, REPEAT_MS).unref();
+  const timer = setInterval(emitProgress, REPEAT_MS).unref();
   const say = (message: string, seconds = current?.seconds ?? 0): void => {
     current = { message, seconds };
-    tell();
+    emitProgress();
   };
   const context: BuildContext = {
     platform: options.platform ?? thisPlatform(),

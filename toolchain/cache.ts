@@ -18,7 +18,7 @@ export interface FillOptions {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Makes the folder's contents unless they are there already; afterwards they are whole or not there at all. */
+/** Builds the folder unless it exists. The build is atomic: the folder is either complete or absent. */
 export async function fill(folder: string, { make, onWait, signal }: FillOptions): Promise<void> {
   if (existsSync(folder)) return;
   await withLock(
@@ -48,7 +48,7 @@ function moveIntoPlace(partial: string, folder: string): void {
   }
 }
 
-/** What runs that were killed left half made. */
+/** Deletes the partial folders of builds that were killed. */
 function removeLeftovers(folder: string): void {
   for (const entry of readdirSync(dirname(folder))) {
     const match = /\.(\d+)-(\d+)\.partial$/.exec(entry);

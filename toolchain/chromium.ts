@@ -1,6 +1,6 @@
 import type { Tool } from './tool.ts';
 
-/** For pictures of the Temporal UI; without fonts it crashes. */
+/** Takes screenshots of the Temporal UI. Chromium crashes if no fonts are installed. */
 export const chromium: Tool = {
   name: 'chromium',
   version: 'installed',

@@ -4,7 +4,7 @@ import type { Tool } from './tool.ts';
 const VERSION = '2.16.2';
 const PACKAGE = 'github.com/compose-spec/compose-go/v2/cmd';
 
-/** What Docker Compose reads its files with: says whether a file is one, and what it means. */
+/** Docker Compose's own parser. Validates a Compose file and prints its normalized form. */
 export const composeSpec: Tool = {
   name: 'compose-spec',
   version: VERSION,

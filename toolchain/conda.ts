@@ -1,4 +1,4 @@
-/** Takes prebuilt programs from conda-forge, if micromamba is on PATH. micromamba verifies what it downloads. */
+/** Installs prebuilt programs from conda-forge, if micromamba is on PATH. micromamba verifies the downloads. */
 import { mkdirSync, realpathSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { cacheRoot } from './cache-folder.ts';
@@ -17,9 +17,9 @@ const SUBDIRS: Readonly<Record<string, string>> = {
 export interface CondaOptions {
   readonly name: string;
   readonly version: string;
-  /** Names of the conda packages, each of this version. */
+  /** The conda packages to install, all at `version`. */
   readonly packages: readonly string[];
-  /** Paths in our package. The programs of these names are taken from the environment's `bin`. */
+  /** Destination paths in the cached folder. Each program is taken by name from the environment's `bin`. */
   readonly programs: readonly string[];
   /** True if the programs need the environment's libraries. Such a program cannot be copied into an image. */
   readonly keepEnvironment?: boolean;

@@ -4,7 +4,7 @@ import { SUITE } from './mmdebstrap.ts';
 import { releasePackage } from './release.ts';
 import type { Package, Tool } from './tool.ts';
 
-/** Debian keeps a version for the life of a suite and only mends it. */
+/** Debian keeps this version for the life of a suite and only applies patches. */
 const VERSION = '1.6.20';
 
 const fromBaseRoot: Package = {
@@ -17,13 +17,13 @@ const fromBaseRoot: Package = {
     const root = await context.need('base-root');
     const out = ['-C', folder, '--strip-components=3'];
     await context.run('tar', ['-xf', root, ...out, './usr/bin/containerd', './usr/bin/ctr']);
-    const said = await context.run(join(folder, 'containerd'), ['--version']);
-    if (!said.includes(` ${VERSION}`))
-      throw new Error(`base-root brings containerd "${said.trim()}", expected ${VERSION}`);
+    const output = await context.run(join(folder, 'containerd'), ['--version']);
+    if (!output.includes(` ${VERSION}`))
+      throw new Error(`base-root contains containerd "${output.trim()}", expected ${VERSION}`);
   },
 };
 
-/** The machines' container runtime: the one that base-root brings, checked to be the one that was tried. */
+/** The container runtime of sandbox machines. Extracted from base-root and checked against the tested version. */
 export const containerd: Tool = {
   name: 'containerd',
   version: VERSION,
@@ -52,11 +52,11 @@ const build = goPackage({
   seconds: 370,
   binaries: Object.fromEntries(BINARIES.map((name) => [name, `${PACKAGE}/cmd/${name}`])),
   variables: { [`${PACKAGE}/version.Version`]: `v${OFFICIAL}` },
-  // Snapshotters for file systems that no machine of a zone has.
+  // Omit the snapshotters for file systems that zone machines do not use.
   tags: ['no_btrfs', 'no_devmapper', 'no_zfs'],
 });
 
-/** The container runtime of images for EC2, with its shim beside it. Tests run it on machines with their own kernel. */
+/** The container runtime for EC2 images, with its shim. Tests run it on machines that have their own kernel. */
 export const officialContainerd: Tool = {
   name: 'official-containerd',
   version: OFFICIAL,

@@ -11,13 +11,13 @@ const PACKAGES = [
   'util-linux',
 ];
 
-/** Programs that tests hold what was made up to, or run as machines do. */
+/** Programs that tests use to validate generated files, or to run commands as a machine would. */
 const FOR_TESTS = ['curl', 'openssl', 'python3', 'systemd'];
 
-/** What the computer itself needs to make machines and networks. */
+/** Packages that the host needs to create machines and networks. */
 export const debianPackages = packages('debian-packages', PACKAGES, '/usr/bin/systemd-nspawn');
 export const testPackages = packages('test-packages', FOR_TESTS, '/usr/bin/curl');
-/** Boots machines with a kernel of their own. */
+/** Boots machines that have their own kernel. */
 export const qemu = packages('qemu', ['fdisk', 'qemu-system-x86'], '/usr/bin/qemu-system-x86_64');
 
 function packages(name: string, names: readonly string[], file: string): Tool {

@@ -3,17 +3,17 @@ import { basename, join } from 'node:path';
 import { debootstrap, SUITE } from './mmdebstrap.ts';
 import type { BuildContext, Package } from './tool.ts';
 
-/** Runs a program that `takeProgram` took into `lib` beside it. */
+/** A wrapper script that runs a program from the adjacent `lib` folder, using the loader and libraries copied there. */
 export const starterOf = (name: string): string => `#!/bin/sh
 here=$(dirname "$(readlink -f "$0")")
 exec "$here/lib/ld.so" --library-path "$here/lib" "$here/lib/${name}" "$@"
 `;
 
 /**
- * One program of a Debian package, for where installing the package would start a service on the computer.
+ * Extracts one program from a Debian package, for packages whose installation would start a service on the host.
  *
- * @param program its path in the package
- * @param share a folder of the package that it reads, which comes as `share`
+ * @param program the program's path in the package
+ * @param share a data folder in the package that the program needs; it is copied to `share`
  */
 export function debianProgram(
   packageName: string,
@@ -22,13 +22,13 @@ export function debianProgram(
   share?: string,
 ): Package {
   const name = basename(program);
-  const starter = starterOf(name);
+  const wrapper = starterOf(name);
   return {
     name,
     version: SUITE,
     seconds,
     from: 'Debian',
-    cacheKey: async () => [starter, ...(share === undefined ? [] : [share])],
+    cacheKey: async () => [wrapper, ...(share === undefined ? [] : [share])],
     make: async (folder, context) => {
       const root = join(folder, 'root');
       try {
@@ -39,13 +39,13 @@ export function debianProgram(
         rmSync(root, { recursive: true, force: true });
       }
       const file = join(folder, name);
-      writeFileSync(file, starter);
+      writeFileSync(file, wrapper);
       chmodSync(file, 0o755);
     },
   };
 }
 
-/** The program, its libraries and the loader that fits them: nothing of the computer's own Debian is asked for. */
+/** Copies a program with its libraries and matching loader into `lib`, so it does not depend on the host's libraries. */
 export async function takeProgram(
   root: string,
   program: string,
@@ -63,7 +63,9 @@ export async function takeProgram(
   mkdirSync(lib, { recursive: true });
   for (const [, path = ''] of needed.matchAll(/=> (\S+) \(/g)) {
     if (!path.startsWith(`${root}/`))
-      throw new Error(`Cannot take "${program}": it needs ${path}, expected Debian's`);
+      throw new Error(
+        `Cannot extract "${program}": its library ${path} is not in the unpacked Debian packages`,
+      );
     copyFileSync(path, join(lib, basename(path)));
   }
   copyFileSync(loader, join(lib, 'ld.so'));

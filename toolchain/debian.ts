@@ -1,4 +1,4 @@
-/** Packages of the computer's own Debian; apt verifies them by the archive's signature. */
+/** Installs Debian packages on the host. apt verifies them against the archive's signature. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { cacheRoot } from './cache-folder.ts';
@@ -15,7 +15,7 @@ export class DebianError extends Error {
 
 export async function missingPackages(packages: readonly string[]): Promise<readonly string[]> {
   if (!existsSync('/var/lib/dpkg/status')) return packages;
-  // dpkg-query fails when one of the names is unknown to it, and still lists the others.
+  // dpkg-query exits with an error if any name is unknown, but still lists the others.
   const list = await runCommand('sh', [
     '-c',
     `dpkg-query -W -f '\${db:Status-Status} \${Package}\\n' "$@" 2>/dev/null || true`,
@@ -31,7 +31,7 @@ export async function missingPackages(packages: readonly string[]): Promise<read
   return packages.filter((name) => !installed.has(name));
 }
 
-/** Installs what is missing. @throws {DebianError} off Debian or without root */
+/** Installs the missing packages. @throws {DebianError} if the host has no apt-get or the user is not root */
 export async function installPackages(packages: readonly string[], context: BuildContext): Promise<void> {
   const missing = await missingPackages(packages);
   if (missing.length === 0) return;
@@ -39,7 +39,7 @@ export async function installPackages(packages: readonly string[], context: Buil
   if (!existsSync('/usr/bin/apt-get'))
     throw new DebianError(`this computer has no apt-get to install ${names}`);
   if (process.getuid?.() !== 0) throw new DebianError(`only root can install ${names}`);
-  // apt waits for dpkg but not for its own lists and downloads, so that two runs at once would fail.
+  // apt waits for the dpkg lock but not for its list and download locks, so concurrent runs would fail.
   await withLock(
     join(cacheRoot(), 'apt.lock'),
     async () => install(await missingPackages(missing), context),
@@ -60,7 +60,7 @@ async function install(packages: readonly string[], context: BuildContext): Prom
     await attempt();
   } catch (error) {
     if (context.signal?.aborted) throw error;
-    // Lists may be absent or name versions that the archive no longer has.
+    // The package lists may be missing or out of date.
     await apt('reading Debian package lists', 'update', ...APT);
     await attempt();
   }

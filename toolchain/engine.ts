@@ -1,4 +1,4 @@
-/** Obtains one tool: from its environment variable, PATH, the cache, or the first of its packages that can be made. */
+/** Obtains one tool from its environment variable, PATH or the cache, or else from the first package that builds. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { openBuildContext } from './build-context.ts';
@@ -22,19 +22,19 @@ export type Origin = 'environment' | 'path' | 'cache' | 'system';
 export interface Located {
   readonly origin: Origin;
   readonly path: string;
-  /** If it is known. It can differ from the tool's preferred version. */
+  /** The version, if known. It can differ from the tool's preferred version. */
   readonly version?: string;
 }
 type Lookup = (name: string) => Tool | undefined;
 
-/** `ZONEWRIGHT_ETCD`; for another platform than this computer's, `ZONEWRIGHT_ETCD_LINUX_ARM64`. */
+/** The variable that overrides a tool's path: `ZONEWRIGHT_ETCD`, or `ZONEWRIGHT_ETCD_LINUX_ARM64` for another platform. */
 export function environmentVariable(tool: string, platform: Platform = thisPlatform()): string {
   const name = isThisPlatform(platform) ? tool : `${tool}-${platformName(platform)}`;
   return `ZONEWRIGHT_${name.toUpperCase().replaceAll('-', '_')}`;
 }
 
 /**
- * @param lookup finds the tools that this one needs to be built
+ * @param lookup resolves the tool's build dependencies by name
  * @returns absolute path of the executable, file or folder
  * @throws {ToolUnavailableError}
  * @throws {CacheError}
@@ -48,7 +48,7 @@ export async function obtainTool(tool: Tool, lookup: Lookup, options: ObtainOpti
   }
 }
 
-/** Where the tool is now, without downloading or building anything. */
+/** Finds the tool without downloading or building anything. */
 export async function locateTool(tool: Tool, lookup: Lookup): Promise<Located | undefined> {
   const { context, close } = contextFor(tool, lookup, { onProgress: () => {} });
   try {
@@ -66,9 +66,9 @@ async function locate(tool: Tool, context: BuildContext, pinned = false): Promis
   if (onPath) return { origin: 'path', ...onPath };
   const { source } = tool;
   if (source.kind === 'apt') {
-    const there =
+    const isInstalled =
       runsHere && existsSync(source.file) && (await missingPackages(source.packages)).length === 0;
-    return there ? { origin: 'system', path: source.file } : undefined;
+    return isInstalled ? { origin: 'system', path: source.file } : undefined;
   }
   for (const candidate of source.packages) {
     const path = join(await folderOf(candidate, context), source.file);
@@ -89,15 +89,16 @@ function fromEnvironment(tool: Tool, platform: Platform): string | undefined {
   );
 }
 
-/** What this process is making. Tools of one package are asked for together, and the first makes it for all. */
-const making = new Map<string, Promise<string>>();
+/** Builds in progress in this process. Tools that share a package also share its build. */
+const inProgress = new Map<string, Promise<string>>();
 
 async function make(tool: Tool, context: BuildContext, options: ObtainOptions): Promise<string> {
   const { source } = tool;
   const names = source.kind === 'apt' ? source.packages : source.packages.map(({ name }) => name);
   const key = JSON.stringify([names, tool.version, context.platform]);
-  const folder = making.get(key) ?? tryEachSource(tool, context, options).finally(() => making.delete(key));
-  making.set(key, folder);
+  const folder =
+    inProgress.get(key) ?? tryEachSource(tool, context, options).finally(() => inProgress.delete(key));
+  inProgress.set(key, folder);
   return join(await folder, source.file);
 }
 
@@ -162,7 +163,7 @@ const folderOf = async (candidate: Package, context: BuildContext): Promise<stri
     ...(await candidate.cacheKey(context)),
   ]);
 
-/** Only what the next attempt would really look at. */
+/** Suggests only the fixes that the next attempt would actually pick up. */
 function adviceFor(tool: Tool, platform: Platform, pinned = false): string {
   const { source, onPath } = tool;
   const runsHere = isThisPlatform(platform);
@@ -176,7 +177,7 @@ function adviceFor(tool: Tool, platform: Platform, pinned = false): string {
   return ways.join(', or ');
 }
 
-/** What a tool needs to be built runs on this computer, whatever platform the tool itself is for. */
+/** Build dependencies are always obtained for the host, whatever platform the tool itself targets. */
 const contextFor = (
   tool: Tool,
   lookup: Lookup,

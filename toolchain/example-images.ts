@@ -1,6 +1,6 @@
 /**
- * Container images that `examples/services` name, made of Debian's packages: tests reach no registry. One archive, as
- * `docker save` writes it.
+ * Builds the container images that `examples/services` uses from Debian packages, because tests have no registry. The result
+ * is one archive in `docker save` format.
  */
 import { chmodSync, copyFileSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,14 +13,14 @@ const PACKAGES = ['busybox-static', 'caddy', 'docker-registry', 'redis-server'];
 const PROGRAMS = ['usr/bin/caddy', 'usr/bin/docker-registry', 'usr/bin/redis-server'];
 const APPLETS = ['cat', 'dirname', 'readlink', 'sh'];
 
-/** As the official image of that name begins, its folder for data included. */
+/** Matches the official registry image's default configuration, including its data folder. */
 const REGISTRY = `version: 0.1
 storage: { filesystem: { rootdirectory: /var/lib/registry } }
 http: { addr: ':5000' }
 `;
 const REGISTRY_CONFIG = '/etc/docker/registry/config.yml';
 
-/** By their names, each with what it runs. */
+/** Image name → container configuration. */
 const IMAGES = {
   'caddy:2': { Cmd: ['caddy', 'run'] },
   'redis:7': { Cmd: ['redis-server'] },

@@ -5,13 +5,13 @@ import pLimit from 'p-limit';
 import { cacheRoot } from './cache-folder.ts';
 import { type BuildContext, type Package, WAITING } from './tool.ts';
 
-/** Linking and the largest packages use one processor only, so a second build can use the other. */
+/** Linking and the largest packages use only one CPU, so a second build can use another. */
 const limitBuilds = pLimit(2);
-/** The programs that the sandbox starts with are in one module, so that what they share is compiled once. */
+/** The programs that the sandbox needs at startup share one Go module, so common dependencies compile once. */
 export const SANDBOX = 'sandbox';
 
 export interface GoBuild {
-  /** The file to make, and the Go package it is built from. `./<name>` is our own `main`, which leaves out unused parts. */
+  /** Output file → Go package. `./<name>` is our own `main` package, which omits unused features. */
   readonly binaries: Readonly<Record<string, string>>;
   /** Values for the linker's `-X`, by variable. */
   readonly variables?: Readonly<Record<string, string>>;
@@ -23,7 +23,7 @@ export interface GoOptions extends GoBuild {
   readonly version: string;
   /** Folder of the module below `go/`. Default: the name. */
   readonly module?: string;
-  /** The processor time that the build usually takes. */
+  /** Typical CPU time of the build. */
   readonly seconds: number;
 }
 
@@ -81,10 +81,10 @@ export async function buildGo(
   }
 }
 
-/** Where downloaded modules are, each as `<path>@<version>`. */
+/** The Go module cache. Each module is in `<path>@<version>`. */
 export const moduleFolder = (): string => join(cacheRoot(), 'go', 'mod');
 
-/** Runs `go` for the context's platform. GOPROXY and GOSUMDB stay the user's. */
+/** Runs `go` for the context's platform. The user's GOPROXY and GOSUMDB still apply. */
 export async function runGo(
   args: readonly string[],
   cwd: string,

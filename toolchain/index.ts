@@ -1,4 +1,4 @@
-/** The programs and files that images, the sandbox and the tests are made of. */
+/** The registry of external programs and files that images, the sandbox and the tests need. */
 import { addOns } from './add-ons.ts';
 import { argoRollouts } from './argo-rollouts.ts';
 import { baseRoot } from './base-root.ts';
@@ -93,9 +93,9 @@ export type ToolName = keyof typeof TOOLS;
 export interface ToolStatus {
   readonly name: ToolName;
   readonly version: string;
-  /** Absent while the tool is not there. */
+  /** Absent if the tool has not been obtained yet. */
   readonly located?: Located;
-  /** Why it cannot be located, e.g. a variable that names no file. */
+  /** Why the lookup failed, such as an environment variable that points to a missing file. */
   readonly problem?: string;
 }
 
@@ -156,17 +156,17 @@ export async function obtainAll<Name extends ToolName>(
 ): Promise<Record<Name, string>> {
   const failed = new AbortController();
   const signal = options.signal ? AbortSignal.any([options.signal, failed.signal]) : failed.signal;
-  const asked = names.map(async (name) => [name, await obtain(name, { ...options, signal })] as const);
+  const pending = names.map(async (name) => [name, await obtain(name, { ...options, signal })] as const);
   try {
-    return Object.fromEntries(await Promise.all(asked)) as Record<Name, string>;
+    return Object.fromEntries(await Promise.all(pending)) as Record<Name, string>;
   } catch (error) {
     failed.abort();
-    await Promise.allSettled(asked);
+    await Promise.allSettled(pending);
     throw error;
   }
 }
 
-/** Where every tool is now; obtains nothing. */
+/** Reports where each tool is, without obtaining any. */
 export function status(): Promise<ToolStatus[]> {
   const names = Object.keys(TOOLS) as ToolName[];
   return Promise.all(

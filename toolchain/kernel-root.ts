@@ -4,7 +4,7 @@ import { BASE_PACKAGES, debianRoot } from './base-root.ts';
  * The packages of Debian 12's EC2 image that affect booting, disks, mounts and the network: see
  * `config_space/12/package_config` in Debian's debian-cloud-images.
  */
-const OF_EC2 = [
+const EC2_IMAGE_PACKAGES = [
   // Its udev rules give each EBS volume a second name, such as /dev/sdf.
   'amazon-ec2-utils',
   'cloud-guest-utils',
@@ -16,7 +16,7 @@ const OF_EC2 = [
   'libnss-myhostname',
   'libpam-systemd',
   'linux-image-cloud-amd64',
-  // Without it cloud-init calls every boot a failure.
+  // Without locales, cloud-init reports every boot as failed.
   'locales',
   'netbase',
   'netplan.io',
@@ -27,5 +27,5 @@ const OF_EC2 = [
   'zstd',
 ];
 
-/** As `base-root`, for a machine with a kernel of its own. */
-export const kernelRoot = debianRoot('kernel-root', [...BASE_PACKAGES, ...OF_EC2]);
+/** Like `base-root`, for machines that boot their own kernel. */
+export const kernelRoot = debianRoot('kernel-root', [...BASE_PACKAGES, ...EC2_IMAGE_PACKAGES]);

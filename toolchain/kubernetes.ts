@@ -43,7 +43,7 @@ const SHA256: Readonly<Record<string, Readonly<Record<Name, string>>>> = {
 
 const BUILD_SECONDS = 520;
 
-/** Other platforms than Linux have kubectl only. */
+/** Only kubectl is released for platforms other than Linux. */
 const release = (version: string): Package =>
   releasePackage('kubernetes', version, (platform) =>
     NAMES.filter((name) => platform.os === 'linux' || name === 'kubectl').map((name) => {

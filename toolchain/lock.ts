@@ -1,7 +1,7 @@
 /**
- * Lock files that survive nothing: each names its owner by pid and start time, so that one left by a run that was
- * killed is taken over. Contents are made in a folder of the run's own and renamed into place, so the lock only
- * saves double work; correctness does not rest on it.
+ * Lock files that cannot outlive their owner. Each records the owner's pid and start time, so a lock left by a killed process
+ * is taken over. Cache contents are built in a private folder and renamed into place, so there the lock only avoids duplicate
+ * work and correctness does not depend on it.
  */
 import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -10,7 +10,7 @@ import { identityOf, isAlive, type ProcessIdentity } from './process-identity.ts
 
 const POLL_MS = 250;
 
-/** Runs `body` while holding the lock; `onWait` is told once whom it waits for. */
+/** Runs `body` while holding the lock. If it has to wait, calls `onWait` once with the holder's pid. */
 export async function withLock<T>(
   path: string,
   body: () => Promise<T>,
@@ -18,11 +18,11 @@ export async function withLock<T>(
 ): Promise<T> {
   mkdirSync(dirname(path), { recursive: true });
   const me = JSON.stringify({ ...identityOf(process.pid), nonce: crypto.randomUUID() });
-  let told = false;
+  let notified = false;
   while (!tryLock(path, me)) {
     const owner = ownerOf(path);
-    if (owner && !told) options.onWait?.(owner.pid);
-    told ||= owner !== undefined;
+    if (owner && !notified) options.onWait?.(owner.pid);
+    notified ||= owner !== undefined;
     await sleep(POLL_MS, undefined, options.signal && { signal: options.signal });
   }
   try {
@@ -32,7 +32,7 @@ export async function withLock<T>(
   }
 }
 
-/** A link appears whole or not at all, so no one reads a lock file that is half written. */
+/** Creating a hard link is atomic, so a reader never sees a partly written lock file. */
 function tryLock(path: string, me: string): boolean {
   const candidate = `${path}.${process.pid}.${crypto.randomUUID()}`;
   writeFileSync(candidate, me);
@@ -49,16 +49,16 @@ function tryLock(path: string, me: string): boolean {
   }
 }
 
-/** Two runs may break the same stale lock; the later one finds a fresh lock in its hand and puts it back. */
+/** Two processes may break the same stale lock. If the later one finds that it took a fresh lock, it puts it back. */
 function breakLock(path: string, stale: string): void {
-  const grave = `${path}.stale.${crypto.randomUUID()}`;
+  const removed = `${path}.stale.${crypto.randomUUID()}`;
   try {
-    renameSync(path, grave);
-    if (contents(grave) !== stale) linkSync(grave, path);
+    renameSync(path, removed);
+    if (contents(removed) !== stale) linkSync(removed, path);
   } catch (error) {
     if (!['ENOENT', 'EEXIST'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
   } finally {
-    rmSync(grave, { force: true });
+    rmSync(removed, { force: true });
   }
 }
 

@@ -1,4 +1,4 @@
-/** Jars of a committed list, fetched by Maven from wherever the user's settings say, each checked by its SHA-256. */
+/** Fetches a committed list of jars with the user's Maven settings, and verifies each by its SHA-256. */
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,7 @@ export const maven: Tool = {
 
 const COPY = 'org.apache.maven.plugins:maven-dependency-plugin:2.8:copy-dependencies';
 
-/** By their places in a repository: `io/grpc/grpc-api/1.76.0/grpc-api-1.76.0.jar`. */
+/** Each path is relative to a Maven repository: `io/grpc/grpc-api/1.76.0/grpc-api-1.76.0.jar`. */
 const jars = z.array(z.strictObject({ path: z.string(), sha256: z.string().length(64) }));
 export type JarList = z.output<typeof jars>;
 
@@ -31,7 +31,7 @@ const listFile = (name: string): string => join(import.meta.dirname, 'maven', `$
 export const readJarList = (name: string): string => readFileSync(listFile(name), 'utf8');
 export const parseJarList = (text: string): JarList => jars.parse(JSON.parse(text));
 
-/** Puts the jars of the list side by side into `folder`. @throws {ChecksumError} when one is not the listed one */
+/** Downloads the listed jars into `folder`. @throws {ChecksumError} if a checksum does not match */
 export async function fetchJars(list: JarList, folder: string, context: BuildContext): Promise<void> {
   const mvn = await context.need('maven');
   const work = mkdtempSync(join(tmpdir(), 'zonewright-maven-'));
@@ -59,7 +59,7 @@ export async function fetchJars(list: JarList, folder: string, context: BuildCon
   }
 }
 
-/** Each is asked for by its own version, so that Maven has nothing to choose. */
+/** Builds a POM that pins every jar, so Maven resolves no versions itself. */
 function projectOf(list: JarList): string {
   const dependencies = list.map(({ path }) => {
     const [version, artifact, ...group] = path.split('/').toReversed().slice(1);

@@ -1,6 +1,6 @@
 import { pythonServer } from './python-server.ts';
 
-/** Another AWS emulator, which shares no code with the sandbox's: tests ask it for a second opinion. */
+/** A second, independent AWS emulator that tests use to cross-check the sandbox. */
 export const ministack = pythonServer({
   name: 'ministack',
   version: '1.5.33',

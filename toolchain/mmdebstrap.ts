@@ -1,10 +1,10 @@
-/** Makes folders and archives of Debian's packages, whatever the computer itself runs; apt verifies them by signature. */
+/** Builds folders and archives from Debian packages, independently of the host's release. apt verifies signatures. */
 import { existsSync, readFileSync } from 'node:fs';
 import type { BuildContext } from './tool.ts';
 
 export const SUITE = 'bookworm';
 
-/** Takes packages with all that they need into `to`: installed on a small system, or only unpacked. */
+/** Puts the packages and their dependencies into `to`: installed on a minimal system (`minbase`) or only unpacked. */
 export async function debootstrap(
   variant: 'minbase' | 'extract',
   packages: readonly string[],
@@ -14,11 +14,13 @@ export async function debootstrap(
   await context.need('debian-packages');
   const args = [`--variant=${variant}`, `--include=${packages.join(',')}`, SUITE, to, ...archives()];
   const message =
-    variant === 'minbase' ? `making a root of Debian ${SUITE}` : `unpacking ${packages.join(', ')}`;
+    variant === 'minbase'
+      ? `building a Debian ${SUITE} root file system`
+      : `unpacking ${packages.join(', ')}`;
   await context.run('mmdebstrap', args, { message });
 }
 
-/** The computer's own mirror where it runs the same Debian; mmdebstrap's default elsewhere. */
+/** Uses the host's apt sources if it runs the same Debian suite, or else mmdebstrap's default mirror. */
 function archives(): string[] {
   const sources = '/etc/apt/sources.list.d/debian.sources';
   const same = readFileSync('/etc/os-release', 'utf8').includes(`VERSION_CODENAME=${SUITE}`);

@@ -2,14 +2,14 @@ import { debianProgram } from './debian-program.ts';
 import { goPackage } from './go-module.ts';
 import type { Package, Tool } from './tool.ts';
 
-/** What zones are monitored with, as Debian builds it; for machines, which have the libraries that it needs. */
+/** A monitoring program from Debian, as a bare binary. Zone machines already have the libraries that it needs. */
 const monitor = (name: string, version: string, program: Package): Tool => ({
   name,
   version,
   source: { kind: 'packages', packages: [program], file: `lib/${program.name}` },
 });
 
-/** With the libraries that it needs, in a folder of its own: it fits no other version of systemd than its own. */
+/** A folder with the program and its libraries, because it works only with its own version of systemd's libraries. */
 export const journalUpload: Tool = {
   name: 'journal-upload',
   version: '252',
@@ -32,9 +32,9 @@ const logProgram = (name: string): Tool => ({
   version: LOGS.version,
   source: { kind: 'packages', packages: [logPrograms], file: name },
 });
-/** Keeps logs, and searches them. */
+/** Stores and searches logs. */
 export const victoriaLogs = logProgram('victoria-logs');
-/** Follows files, and brings what is written there to the former. */
+/** Tails log files and ships them to VictoriaLogs. */
 export const vlagent = logProgram('vlagent');
 
 export const prometheus = monitor(
@@ -49,7 +49,7 @@ const alerting = debianProgram(
   'usr/share/prometheus/alertmanager',
 );
 export const alertmanager = monitor('alertmanager', '0.25', alerting);
-/** What messages say that it sends. Debian's does not start without. */
+/** Alertmanager's notification templates. Debian's build does not start without them. */
 export const alertmanagerTemplates: Tool = {
   name: 'alertmanager-templates',
   version: '0.25',

@@ -1,8 +1,8 @@
 import { pythonServer } from './python-server.ts';
 
 /**
- * Its answers stay the same. As it comes, it lists its own folders and methods for each call, which is half of the time of one, and
- * searches all tags of the account for those of each thing: minutes where there are hundreds of instances.
+ * Starts moto with two speed patches that do not change its responses. Unpatched, it lists its own modules and methods on
+ * every call (half of the call's time), and scans all tags in the account per resource (minutes with hundreds of instances).
  */
 const MAIN = `
 from functools import cache
@@ -27,7 +27,7 @@ TagBackend.describe_tags = describe_tags
 main()
 `;
 
-/** The AWS emulator behind the sandbox's front. */
+/** The AWS emulator behind the sandbox's AWS API proxy. */
 export const moto = pythonServer({
   name: 'moto',
   version: '5.2.5',

@@ -1,4 +1,4 @@
-/** Tells processes apart. A pid can be reused; a pid with its start time cannot. */
+/** Identifies a process by pid and start time, because a pid alone can be reused. */
 import { existsSync, readFileSync } from 'node:fs';
 
 export interface ProcessIdentity {
@@ -9,7 +9,7 @@ export interface ProcessIdentity {
 
 const HAS_PROC = existsSync('/proc/self/stat');
 
-/** Fields of `/proc/<pid>/stat` from the state (field 3) on; the command before it may hold spaces and brackets. */
+/** Fields of `/proc/<pid>/stat` from field 3 (state) on. The command name before it may contain spaces and brackets. */
 function statFields(pid: number): readonly string[] | undefined {
   let stat: string;
   try {
@@ -38,7 +38,7 @@ export function identityOf(pid: number): ProcessIdentity | undefined {
   return ticks === undefined ? undefined : { pid, startTicks: ticks };
 }
 
-/** True while exactly this process runs; a zombie that only waits for its parent counts as ended. */
+/** Whether this exact process is still running. A zombie counts as exited. */
 export function isAlive({ pid, startTicks: ticks }: ProcessIdentity): boolean {
   if (!HAS_PROC) return exists(pid);
   const fields = statFields(pid);

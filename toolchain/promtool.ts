@@ -1,7 +1,7 @@
 import { debianProgram } from './debian-program.ts';
 import type { Tool } from './tool.ts';
 
-/** Prometheus' own reader of metrics and alerts; tests hold ours up to it. */
+/** Prometheus' validation tool. Tests use it to check zonewright's metrics and alert rules. */
 export const promtool: Tool = {
   name: 'promtool',
   version: '2.42',

@@ -4,22 +4,22 @@ import { findPython, installLocked, needPython, readLock } from './python.ts';
 import type { Tool } from './tool.ts';
 
 export interface PythonServer {
-  /** Of its lock file, too. */
+  /** Name of the tool and of its lock file. */
   readonly name: string;
   readonly version: string;
   readonly command: string;
-  /** Python that runs it. */
+  /** Python code that starts the server. */
   readonly main: string;
 }
 
-/** Finds its packages beside itself, since the folder is renamed once it is whole. */
-const starter = (python: string, main: string): string => `#!/bin/sh
+/** The wrapper script. It locates its packages relative to itself, because the folder is renamed after the build. */
+const wrapperScript = (python: string, main: string): string => `#!/bin/sh
 here=$(dirname "$(readlink -f "$0")")
 export PYTHONNOUSERSITE=1 PYTHONDONTWRITEBYTECODE=1 PYTHONPATH="$here/../packages"
 exec ${python} -c '${main}' "$@"
 `;
 
-/** A server from PyPI, with the packages of its lock file. */
+/** A server from PyPI, installed from its lock file. */
 export function pythonServer({ name, version, command, main }: PythonServer): Tool {
   return {
     name,
@@ -36,14 +36,18 @@ export function pythonServer({ name, version, command, main }: PythonServer): To
           prepare: async (context) => void (await needPython(context)),
           cacheKey: async (context) => {
             const python = await findPython(context);
-            return [readLock(name), starter(python?.executable ?? '', main), python?.version ?? 'no python'];
+            return [
+              readLock(name),
+              wrapperScript(python?.executable ?? '', main),
+              python?.version ?? 'no python',
+            ];
           },
           make: async (folder, context) => {
             const python = await needPython(context);
             await installLocked(name, join(folder, 'packages'), python, context);
             mkdirSync(join(folder, 'bin'));
             const file = join(folder, 'bin', command);
-            writeFileSync(file, starter(python.executable, main));
+            writeFileSync(file, wrapperScript(python.executable, main));
             chmodSync(file, 0o755);
           },
         },

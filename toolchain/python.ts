@@ -1,4 +1,4 @@
-/** Installs from PyPI by a committed lock file with hashes; pip refuses everything else. */
+/** Installs packages from PyPI using a committed lock file. pip rejects any file whose hash is not listed. */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { installPackages } from './debian.ts';
@@ -15,12 +15,12 @@ export interface Python {
   readonly version: string;
 }
 
-/** The interpreter itself, not a version manager's wrapper. */
+/** Finds a suitable Python. Returns the interpreter itself, not a version manager's shim. */
 export async function findPython(context: BuildContext): Promise<Python | undefined> {
   const script = 'import sys; print(sys.executable, *sys.version_info[:2])';
   for (const command of ['python3', '/usr/bin/python3']) {
-    const answer = await context.run(command, ['-c', script]).catch(() => undefined);
-    const [executable, major, minor] = answer?.trim().split(' ') ?? [];
+    const output = await context.run(command, ['-c', script]).catch(() => undefined);
+    const [executable, major, minor] = output?.trim().split(' ') ?? [];
     if (executable && Number(major) === MINIMUM[0] && Number(minor) >= MINIMUM[1]) {
       return { executable, version: `${major}.${minor}` };
     }
@@ -28,7 +28,7 @@ export async function findPython(context: BuildContext): Promise<Python | undefi
   return undefined;
 }
 
-/** The same, installed from Debian where there is none. */
+/** Like `findPython`, but installs Python from Debian if none is found. */
 export async function needPython(context: BuildContext): Promise<Python> {
   const present = await findPython(context);
   if (present) return present;
@@ -75,7 +75,7 @@ export async function installLocked(
   }
 }
 
-/** Debian ships Python without what a virtual environment needs. */
+/** Creates a virtual environment, installing python3-venv if needed, because Debian packages it separately. */
 async function makeEnvironment(python: Python, folder: string, context: BuildContext): Promise<void> {
   const make = () => context.run(python.executable, ['-m', 'venv', folder]);
   try {

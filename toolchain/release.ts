@@ -1,4 +1,4 @@
-/** Downloads a program from its maker's release. A file with a wrong SHA-256 is never used. */
+/** Downloads a program from its upstream release. A file with the wrong SHA-256 is never used. */
 import { createHash } from 'node:crypto';
 import { chmodSync, createWriteStream, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -13,9 +13,9 @@ const CONNECT_TIMEOUT_MS = 3_000;
 /** One file of a release. */
 export interface Download {
   readonly url: string;
-  /** Pinned here where it is known. Otherwise the address of the checksum file that the maker publishes. */
+  /** The pinned checksum, or else the URL of the checksum file that upstream publishes. */
   readonly sha256: string | { readonly url: string };
-  /** Its path in the package. For an archive: the members to take out, each with its path in the package. */
+  /** Destination path in the package. For an archive: the members to extract, each with its destination. */
   readonly to: string | { readonly members: Readonly<Record<string, string>> };
 }
 
@@ -38,14 +38,18 @@ export function releasePackage(
     cacheKey: async ({ platform }) => [JSON.stringify(downloads(platform))],
     make: async (folder, context) => {
       if (process.env['ZONEWRIGHT_RELEASE_DOWNLOADS'] === 'off')
-        throw new Error('switched off by ZONEWRIGHT_RELEASE_DOWNLOADS=off');
+        throw new Error('disabled by ZONEWRIGHT_RELEASE_DOWNLOADS=off');
       context.say(`downloading release ${version}`);
-      for (const download of downloads(context.platform)) await take(download, folder, context);
+      for (const download of downloads(context.platform)) await fetchDownload(download, folder, context);
     },
   };
 }
 
-async function take({ url, sha256, to }: Download, folder: string, context: BuildContext): Promise<void> {
+async function fetchDownload(
+  { url, sha256, to }: Download,
+  folder: string,
+  context: BuildContext,
+): Promise<void> {
   const expected = typeof sha256 === 'string' ? sha256 : await publishedChecksum(sha256.url, url, context);
   if (typeof to === 'string') {
     await downloadFile(url, expected, join(folder, to), context);
@@ -58,7 +62,7 @@ async function take({ url, sha256, to }: Download, folder: string, context: Buil
   rmSync(archive);
 }
 
-/** Takes files out of a tar archive, with options that the tar of macOS has too. */
+/** Extracts files from a tar archive, using only options that macOS tar also supports. */
 export async function extractMembers(
   archive: string,
   members: Readonly<Record<string, string>>,
@@ -100,7 +104,7 @@ async function downloadFile(url: string, sha256: string, to: string, context: Bu
   if (actual !== sha256) throw new ChecksumError(`the SHA-256 of ${url} is ${actual}, expected ${sha256}`);
 }
 
-interface Answer {
+interface HttpResponse {
   readonly body: AsyncIterable<Uint8Array> | null;
   text(): Promise<string>;
 }
@@ -120,8 +124,12 @@ function dispatcherOf({ Agent, Pool, ProxyAgent }: typeof import('undici')): imp
   });
 }
 
-async function get<T>(url: string, context: BuildContext, read: (answer: Answer) => Promise<T>): Promise<T> {
-  // undici brings proxy support, but does not load on Node 20, where the launcher uses this code to get a newer Node.
+async function get<T>(
+  url: string,
+  context: BuildContext,
+  read: (response: HttpResponse) => Promise<T>,
+): Promise<T> {
+  // undici provides proxy support, but does not load on Node 20, where the launcher runs this code to get a newer Node.
   const undici = Number.parseInt(process.versions.node) >= 22 ? await import('undici') : undefined;
   const dispatcher = undici && dispatcherOf(undici);
   const signal = context.signal ?? null;
@@ -132,7 +140,7 @@ async function get<T>(url: string, context: BuildContext, read: (answer: Answer)
     if (!response.ok) throw new Error(`status ${response.status}`);
     return await read(response);
   } catch (error) {
-    // `fetch` only says that it failed; the reason is in the cause.
+    // `fetch` throws a generic error. The reason is in its cause.
     const { message, cause } = error as Error;
     throw new Error(`cannot download ${url}: ${cause instanceof Error ? cause.message : message}`, {
       cause: error,

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import type { BuildContext } from './tool.ts';
 
 /**
- * Makes `images.tar` in a folder, as `docker save` writes it, of images that have the same files: those below `root`, which goes.
+ * Writes `images.tar` in `docker save` format. All images share one layer with the files in `root`, which is then deleted.
  *
- * @param images by their names, each with what it runs
+ * @param images image name → container configuration
  */
 export async function saveImages(
   folder: string,

@@ -1,7 +1,7 @@
 import { debianProgram } from './debian-program.ts';
 import type { Tool } from './tool.ts';
 
-/** What tests push images with, as people do. */
+/** Tests use it to push container images, as a user would. */
 export const skopeo: Tool = {
   name: 'skopeo',
   version: '1.9',

@@ -5,7 +5,7 @@ import type { Package, Tool } from './tool.ts';
 
 const VERSION = '1.38.0';
 
-const starter = (java: string): string => `#!/bin/sh
+const wrapperScript = (java: string): string => `#!/bin/sh
 here=$(dirname "$(readlink -f "$0")")
 exec ${java} -XX:TieredStopAtLevel=1 -Xmx512m -cp "$here/jars/*" io.temporal.testserver.TestServer "$@"
 `;
@@ -15,12 +15,12 @@ const jars: Package = {
   version: VERSION,
   seconds: 20,
   from: 'Maven',
-  cacheKey: async () => [readJarList('temporal-test-server'), starter('')],
+  cacheKey: async () => [readJarList('temporal-test-server'), wrapperScript('')],
   make: async (folder, context) => {
     const java = await context.need('java');
     await fetchJars(parseJarList(readJarList('temporal-test-server')), join(folder, 'jars'), context);
     const file = join(folder, 'temporal-test-server');
-    writeFileSync(file, starter(java));
+    writeFileSync(file, wrapperScript(java));
     chmodSync(file, 0o755);
   },
 };

@@ -5,7 +5,7 @@ import { platformName } from './platform.ts';
 import { releasePackage } from './release.ts';
 import type { Tool } from './tool.ts';
 
-/** Brings server 1.31.0 and UI 2.49.1. */
+/** Includes server 1.31.0 and UI 2.49.1. */
 const VERSION = '1.7.0';
 const RELEASE = `https://github.com/temporalio/cli/releases/download/v${VERSION}`;
 const SHA256: Readonly<Record<string, string>> = {
@@ -27,7 +27,7 @@ const conda = condaPackage({
   programs: ['temporal'],
 });
 
-/** Newer tags cannot be built as a module, because their go.mod has local replacements. Brings server 1.29.1. */
+/** Newer tags cannot be built as a module, because their go.mod has local replacements. Includes server 1.29.1. */
 const BUILT_VERSION = '1.5.1';
 const build = goPackage({
   name: 'temporal',
@@ -41,7 +41,7 @@ const build = goPackage({
 export const temporal: Tool = {
   name: 'temporal',
   version: VERSION,
-  // The server's version is what counts, and conda-forge's build reports no other.
+  // Check the server version: it is the one that matters, and conda-forge's build reports no other.
   onPath: {
     command: 'temporal',
     args: ['--version'],

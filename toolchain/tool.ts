@@ -1,13 +1,13 @@
-/** What a tool is, where it can come from, and what is reported while it is obtained. */
+/** Types that describe a tool, its sources, and the progress reported while it is obtained. */
 import type { Platform } from './platform.ts';
 
 export interface Progress {
   readonly tool: string;
-  /** What is happening now, e.g. `building with Go`. */
+  /** The current step, such as `building with Go`. */
   readonly message: string;
-  /** Since this tool was asked for. */
+  /** Time since the tool was requested. */
   readonly elapsedMs: number;
-  /** The processor time that this step usually takes. */
+  /** Typical CPU time of this step. */
   readonly seconds: number;
 }
 
@@ -25,7 +25,7 @@ export interface ObtainOptions {
   readonly signal?: AbortSignal;
 }
 
-/** How to ask a command on PATH for its version, and which versions are good enough. */
+/** How to read the version of a command on PATH, and which versions are acceptable. */
 export interface PathProbe {
   readonly command: string;
   readonly args: readonly string[];
@@ -34,7 +34,7 @@ export interface PathProbe {
   readonly accepts: (version: string) => boolean;
 }
 
-/** What a package can use while it is downloaded or built. */
+/** The helpers available to a package while it is downloaded or built. */
 export interface BuildContext {
   /** Where the result will run. */
   readonly platform: Platform;
@@ -63,22 +63,22 @@ export interface Package {
   readonly name: string;
   readonly version: string;
   readonly from: (typeof SUPPLIERS)[number];
-  /** The processor time that making it usually takes. */
+  /** Typical CPU time to download or build it. */
   readonly seconds: number;
-  /** True if it can be made for another platform than this computer's. */
+  /** True if it can be built for a platform other than the host's. */
   readonly crossPlatform?: boolean;
-  /** Installs what `cacheKey` needs. Called only when the package is about to be made. */
+  /** Installs what `cacheKey` needs. Called only just before the package is built. */
   readonly prepare?: (context: BuildContext) => Promise<void>;
-  /** What decides the contents besides name, version and platform: lock files, flags, checksums. */
+  /** The inputs that determine the contents, other than name, version and platform: lock files, flags, checksums. */
   cacheKey(context: BuildContext): Promise<readonly string[]>;
   /** Fills `folder`, which is renamed to `finalFolder` afterwards. */
   make(folder: string, context: BuildContext, finalFolder: string): Promise<void>;
 }
 
 export type Source =
-  /** The `file` of the first of these packages that is cached or can be made. */
+  /** `file` in the first of these packages that is cached or can be built. */
   | { readonly kind: 'packages'; readonly packages: readonly Package[]; readonly file: string }
-  /** Debian packages that are installed on this computer and bring `file`. */
+  /** Debian packages that are installed on the host and provide `file`. */
   | {
       readonly kind: 'apt';
       readonly packages: readonly string[];
@@ -109,7 +109,7 @@ export class ToolUnavailableError extends Error {
   }
 }
 
-/** A file whose checksum is not the expected one. Nothing of it is kept. */
+/** A download has the wrong checksum. The file is discarded. */
 export class ChecksumError extends Error {
   override readonly name = 'ChecksumError';
 }

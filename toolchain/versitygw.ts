@@ -24,7 +24,7 @@ const release = releasePackage('versitygw', VERSION, (platform) => {
   ];
 });
 
-/** Has only the options that are used here. */
+/** This build supports only the options that zonewright uses. */
 const build = goPackage({
   name: 'versitygw',
   version: VERSION,
@@ -48,27 +48,27 @@ export const versitygw: Tool = {
 };
 
 /**
- * Makes the folders of an S3 server's objects and their versions, below `home`.
+ * Creates the folders for an S3 server's objects and object versions in `home`.
  *
- * @param largeObjects above 2 GB. By default the server writes what it knows of an object to extended attributes, of
- *   which ext4 holds 4 KiB: too few for the sizes of more than some 400 parts. In files it has no such limit, but there it
- *   forgets to forget a version that is deleted: a key that was there once is never new again.
+ * @param largeObjects allows objects above 2 GB. By default the server stores object metadata in extended attributes, which
+ *   ext4 limits to 4 KiB, or about 400 part sizes. Sidecar files have no such limit, but the server fails to remove them for
+ *   deleted versions, so a key that has existed once is never treated as new again.
  */
 export function makeStore(home: string, largeObjects = false): void {
-  const folders = ['s3', 's3-versions', ...(largeObjects ? [ABOUT] : [])];
+  const folders = ['s3', 's3-versions', ...(largeObjects ? [SIDECAR_FOLDER] : [])];
   for (const folder of folders) mkdirSync(join(home, folder), { recursive: true });
 }
 
-const ABOUT = 'objects-about';
+const SIDECAR_FOLDER = 'objects-about';
 
-/** What follows `versitygw` and its own options, for a store made by `makeStore`. */
+/** The backend arguments that follow versitygw's global options, for the store in `home`. */
 export function storeArguments(home: string): readonly string[] {
-  const about = join(home, ABOUT);
+  const sidecar = join(home, SIDECAR_FOLDER);
   return [
     'posix',
     '--versioning-dir',
     join(home, 's3-versions'),
-    ...(existsSync(about) ? ['--sidecar', about] : []),
+    ...(existsSync(sidecar) ? ['--sidecar', sidecar] : []),
     join(home, 's3'),
   ];
 }

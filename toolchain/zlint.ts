@@ -4,7 +4,7 @@ import type { Tool } from './tool.ts';
 const VERSION = '3.6.1';
 const PACKAGE = 'github.com/zmap/zlint/v3/cmd/zlint';
 
-/** Holds certificates up to the RFCs; tests do so with those that zones have. */
+/** Lints certificates against the RFCs. Tests run it on the certificates of zones. */
 export const zlint: Tool = {
   name: 'zlint',
   version: VERSION,
