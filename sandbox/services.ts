@@ -73,7 +73,7 @@ const front: Service = {
   tools: ['debian-packages', 'base-root', 'coredns', 'unbound'],
   launch: ({ home, state }) => ({
     command: process.execPath,
-    args: [modulePath('sandbox/front.ts'), home],
+    args: [modulePath('sandbox/aws-proxy.ts'), home],
     listens: [new URL(state.awsEndpoint).host],
   }),
   ready: ({ state }) => answers(`${state.awsEndpoint}/_sandbox/health`),
