@@ -59,11 +59,11 @@ import { sweepQueries } from './zone/sweep-queries.ts';
 import type { ActivitySettings } from './settings.ts';
 import type { createZoneMutations, createZoneQueries, ZoneHandlers } from './zone.ts';
 
-type PkiEffects = Pick<ResourceHandlers, 'authority' | 'machine-certificates'>;
-type AwsEffects = Omit<ResourceHandlers, keyof PkiEffects | keyof ZoneHandlers>;
+type PkiHandlers = Pick<ResourceHandlers, 'authority' | 'machine-certificates'>;
+type AwsHandlers = Omit<ResourceHandlers, keyof PkiHandlers | keyof ZoneHandlers>;
 
-/** Everything that cloud credentials alone can make. A kind that is missing here does not compile. */
-export const createAwsHandlers = (clients: Clients, settings: StoreSettings & RoleSettings): AwsEffects => ({
+/** Creates the resource handlers that only need AWS credentials. Omitting a kind is a compile error. */
+export const createAwsHandlers = (clients: Clients, settings: StoreSettings & RoleSettings): AwsHandlers => ({
   vpc: vpcHandler(clients),
   'internet-gateway': internetGatewayHandler(clients),
   subnet: subnetHandler(clients),
@@ -99,25 +99,25 @@ export const createAwsHandlers = (clients: Clients, settings: StoreSettings & Ro
 export const createPkiHandlers = (
   clients: Clients,
   settings: StoreSettings & Pick<HandlerSettings, 'pollMs'>,
-): PkiEffects => ({
+): PkiHandlers => ({
   authority: authorityHandler(clients, settings),
   'machine-certificates': machineCertificatesHandler(clients, settings),
 });
 
-/** What workers of the queue `aws` host. */
+/** Creates the activities of the `aws` task queue. */
 export function createActivities(clients: Clients, settings: ActivitySettings) {
-  const effects = createAwsHandlers(clients, settings);
-  // Sweeps list and delete what the PKI left, which needs none of its keys.
-  const swept = { ...effects, ...createPkiHandlers(clients, settings) };
+  const handlers = createAwsHandlers(clients, settings);
+  // Sweeps also list and delete PKI leftovers, which does not require access to the CA keys.
+  const swept = { ...handlers, ...createPkiHandlers(clients, settings) };
   const permits = permitsOf(fenceReader(clients.s3, settings.bucket));
   return {
-    ...activitiesOf(effects, { ...settings, permits }),
-    ...asMutations(createActs(clients, swept, settings), permits),
+    ...activitiesOf(handlers, { ...settings, permits }),
+    ...asMutations(createMutations(clients, swept, settings), permits),
     ...asQueries(createQueries(clients, swept, settings)),
   };
 }
 
-/** What needs to ask Temporal itself beside the cloud; hosted with the former. */
+/** Creates the activities that also need a Temporal client. They run on the `aws` task queue too. */
 export const createTemporalActivities = (clients: Clients, temporal: Client, settings: StoreSettings) =>
   asMutations(
     {
@@ -133,32 +133,37 @@ export const createTemporalActivities = (clients: Clients, temporal: Client, set
     permitsOf(fenceReader(clients.s3, settings.bucket)),
   );
 
-/** What workers that may read the keys of authorities host. */
+/** Creates the activities for Temporal workers that are allowed to read CA keys. */
 export const createPkiActivities = (clients: Clients, settings: HandlerSettings & StoreSettings) =>
   activitiesOf(createPkiHandlers(clients, settings), {
     ...settings,
     permits: permitsOf(fenceReader(clients.s3, settings.bucket)),
   });
 
-/** Names, inputs and results, for workflows: `import type`. */
+/** Signatures of the read-only activities. Workflows import this with `import type`. */
 export type QueryActivities = ReturnType<typeof createQueries> &
   ReturnType<typeof createZoneQueries> &
   ReturnType<typeof storedResourceQueries>;
-export type MutationActivities = ReturnType<typeof createActs> &
+/** Signatures of the mutations, without the lease that the operation runtime adds to their input. */
+export type MutationActivities = ReturnType<typeof createMutations> &
   ReturnType<typeof createZoneMutations> &
   ReturnType<typeof catchUpMutations> &
   ReturnType<typeof cutOffMutations> &
   ReturnType<typeof revivalMutations> &
   ReturnType<typeof scheduleMutations>;
 
-/** Activities that change something and have no undo: each needs the lease of its operation. */
-const createActs = (clients: Clients, effects: Partial<ResourceHandlers>, settings: ActivitySettings) => ({
-  ...amendMutations(effects),
+/** Creates the mutations that have no undo. Each requires the calling operation's lease. */
+const createMutations = (
+  clients: Clients,
+  handlers: Partial<ResourceHandlers>,
+  settings: ActivitySettings,
+) => ({
+  ...amendMutations(handlers),
   ...backupsMutations(clients),
   ...bakeMutations(clients),
   ...environmentMutations(clients),
   ...instanceMutations(clients),
-  ...leftoversMutations(clients, effects, settings),
+  ...leftoversMutations(clients, handlers, settings),
   ...manifestMutations(clients, settings),
   ...planMutations(
     planStore(clients.s3, settings.bucket),
@@ -167,20 +172,20 @@ const createActs = (clients: Clients, effects: Partial<ResourceHandlers>, settin
   ),
   ...servicesRecordMutations(clients),
   ...storeMutations(clients, settings),
-  ...tagMutations(clients, effects),
+  ...tagMutations(clients, handlers),
 });
 
-/** Activities that look or wait, and change nothing. */
+/** Creates the read-only activities of the `aws` task queue. */
 export const createQueries = (
   clients: Clients,
-  effects: Partial<ResourceHandlers>,
+  handlers: Partial<ResourceHandlers>,
   settings: ActivitySettings,
 ) => ({
   ...accountQueries(clients),
-  ...adoptionQueries(clients, effects, settings),
+  ...adoptionQueries(clients, handlers, settings),
   ...backupsQueries(clients),
   ...dnsQueries(settings),
-  ...driftQueries(clients, effects, settings),
+  ...driftQueries(clients, handlers, settings),
   ...imageQueries(clients),
   ...instanceQueries(clients, settings),
   ...machineQueries(clients, settings),
@@ -189,5 +194,5 @@ export const createQueries = (
   ...planQueries(planStore(clients.s3, settings.bucket)),
   ...servicesRecordQueries(clients),
   ...stillLedQueries(clients, settings),
-  ...sweepQueries(clients, effects, settings),
+  ...sweepQueries(clients, handlers, settings),
 });

@@ -3,20 +3,20 @@ import type { EtcdAccess } from './cloud/etcd/client.ts';
 import type { KubernetesAccess } from './cloud/kubernetes/client.ts';
 import type { ScratchSettings } from './etcd/scratch.ts';
 
-/** What the worker of a zone reaches from its border. */
+/** Connection settings of a zone's Temporal worker, which runs on the border. */
 export interface ZoneAccess {
   readonly kubernetes: KubernetesAccess;
   readonly etcd: EtcdAccess;
-  /** The etcd of presence and services, as its root. */
+  /** The discovery etcd, accessed as root. It stores service definitions and registrations. */
   readonly discovery: EtcdAccess;
   readonly backups: BackupAccess;
-  /** The sealed objects of an entry of the initial resources, as a JSON list; `undefined` until the signer has answered. */
+  /** Returns the Secrets of an initial resources entry as a JSON list, or `undefined` until they are delivered. */
   readonly resourceSecrets?: ((digest: string) => Promise<string | undefined>) | undefined;
 }
 
-/** What backups need on the machine that makes and proves them. */
+/** What the border needs to take and prove backups. */
 export interface BackupAccess {
-  /** With the machine's own role, which opens the zone's backups to it: to write and to read, never to delete. It also reads the zone's initial resources. */
+  /** Uses the machine's IAM role: it can read and write the zone's backups but not delete, and read initial resources. */
   readonly s3: S3Client;
   readonly scratch: ScratchSettings;
 }

@@ -44,7 +44,7 @@ import type { GateAccess, ServicesAccess } from './service/access.ts';
 import { lookingOn } from './service/watch-changes.ts';
 import type { ZoneAccess } from './zone-access.ts';
 
-/** Kinds that only a machine of the zone can make. Apart from the others: their libraries take 40 MB of a worker. */
+/** Handlers that must run inside the zone. Kept out of `index.ts`, because their libraries cost a worker 40 MB. */
 export type ZoneHandlers = Pick<ResourceHandlers, (typeof ZONE_KINDS)[number]>;
 
 export const createZoneHandlers = (
@@ -66,16 +66,16 @@ export const createZoneHandlers = (
   };
 };
 
-/** What the worker of a zone hosts. */
+/** Creates the activities of a zone's Temporal worker. */
 export const createZoneActivities = (
   access: ZoneAccess,
   settings: HandlerSettings & { readonly permits: Permits },
 ) => {
-  const effects = createZoneHandlers(access, settings);
+  const handlers = createZoneHandlers(access, settings);
   const all = {
-    ...activitiesOf(effects, settings),
+    ...activitiesOf(handlers, settings),
     ...asMutations(
-      { ...createZoneMutations(access), ...catchUpMutations(effects, settings) },
+      { ...createZoneMutations(access), ...catchUpMutations(handlers, settings) },
       settings.permits,
     ),
     ...asQueries({
@@ -86,7 +86,7 @@ export const createZoneActivities = (
   return { ...all, 'node.ready': eager(all['node.ready']), 'pod.answers': eager(all['pod.answers']) };
 };
 
-/** Acts on what runs in a zone, which its own worker does. */
+/** Creates the mutations that run on a zone's Temporal worker. */
 export const createZoneMutations = ({
   kubernetes,
   etcd,
@@ -107,29 +107,29 @@ export const createZoneMutations = ({
   ...storedResourceMutations(kubernetes, backups.s3, resourceSecrets),
 });
 
-/** Looks that dial machines of a zone, and so run on its own worker. */
+/** Creates the read-only activities that connect to a zone's machines, and so run on its Temporal worker. */
 export function createZoneQueries({
   kubernetes,
   etcd,
   discovery,
   gateSecret,
 }: Omit<ZoneAccess, 'backups'> & GateAccess) {
-  const gates = {
+  const healthChecks = {
     ...discoveryQueries(discovery),
     ...etcdMemberQueries(etcdOf({ kubernetes: etcd, discovery })),
     ...kubernetesQueries(kubernetes),
   };
   return {
-    ...gates,
+    ...healthChecks,
     ...clusterMadeQueries(kubernetes),
-    ...healthQueries(kubernetes, gates),
+    ...healthQueries(kubernetes, healthChecks),
     ...objectQueries(kubernetes),
     ...nodeQueries(kubernetes),
     ...serviceQueries({ kubernetes, discovery, gateSecret }),
   };
 }
 
-/** What a service consists of, as the worker of its zone makes and unmakes it. */
+/** Creates the handlers for the resources that make up a service. */
 export const createServiceHandlers = (access: ServicesAccess, settings: Pick<HandlerSettings, 'pollMs'>) => ({
   'disruption-budget': disruptionBudgetHandler(access),
   'service-placement': servicePlacementHandler(access.kubernetes),

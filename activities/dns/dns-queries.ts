@@ -21,77 +21,80 @@ import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
 export interface DelegationCheck {
-  /** Domain that shall be delegated, e.g. `zone03.prod.example.com`. */
+  /** Domain to be delegated, e.g. `zone03.prod.example.com`. */
   readonly domain: string;
-  /** Name servers that its parent shall name. */
+  /** Name servers that the parent zone must delegate to. */
   readonly nameServers: readonly string[];
-  /** Nearest domain that may be the parent; the domain without its first label otherwise. */
+  /** Where the search for the parent zone starts. Default: the domain without its first label. */
   readonly startAt?: string;
 }
 
-interface Answer {
+interface ExpectedAnswer {
   readonly name: string;
   readonly type: RecordType;
   readonly values: readonly string[];
-  /** What else is right, where a name leads to several places by turns. */
+  /** Other acceptable answers, for weighted records. */
   readonly or?: readonly (readonly string[])[];
 }
 
 export interface NamesCheck {
-  /** Domain whose name servers are asked, e.g. `prod.example.com`. */
+  /** Domain whose name servers are queried, e.g. `prod.example.com`. */
   readonly domain: string;
-  /** What each of them shall answer; no values for what is gone. */
-  readonly answers: readonly Answer[];
-  /** When resolvers have forgotten what was there before, ISO 8601. */
+  /** The answers expected from each name server. A deleted record has no values. */
+  readonly answers: readonly ExpectedAnswer[];
+  /** When the old records have expired from resolver caches, ISO 8601. */
   readonly forgottenAt: string;
 }
 
 const DELAY_MS = 10_000;
 
-/** What the world sees of our names: asked of DNS, since an API says only what was written. */
+/** Checks records by querying DNS. The Route 53 API only shows what was written, not what is being served. */
 export const dnsQueries = ({ dns, pollMs }: Pick<ActivitySettings, 'dns' | 'pollMs'>) => ({
-  /** Waits until the parent's own name servers delegate the domain to exactly these; says which records to add. */
-  'dns.delegated': asActivity('check delegation', async (check: DelegationCheck) => {
+  /**
+   * Waits until the parent zone's name servers delegate the domain to exactly the given name servers.
+   * Until then, the wait reason lists the NS records to add.
+   */
+  'dns.delegated': asActivity('check the DNS delegation', async (check: DelegationCheck) => {
     const signal = Context.current().cancellationSignal;
     const domain = plainName(check.domain);
     const expected = check.nameServers.map(plainName).toSorted();
-    const parent = await mustBeServed(dns, check.startAt ?? parentOf(domain), signal);
+    const parent = await requireNameServers(dns, check.startAt ?? parentOf(domain), signal);
     const actual = await delegatedTo(dns, parent, domain, signal);
     if (actual.join() === expected.join()) return { parent: parent.name, nameServers: actual };
     const now = actual.length === 0 ? 'no name servers' : actual.join(', ');
     throw new NotYet(
-      `"${parent.name}" does not delegate "${domain}" yet: it names ${now}; expected in zone "${parent.name}":\n${zoneFileLines(delegationRecord(domain, expected)).join('\n')}`,
+      `"${parent.name}" does not delegate "${domain}" yet: it returns ${now}; expected in zone "${parent.name}":\n${zoneFileLines(delegationRecord(domain, expected)).join('\n')}`,
       Math.max(pollMs, DELAY_MS),
       { parent: parent.name, actual, expected },
     );
   }),
 
-  /** Waits until every name server of a domain answers so, and until nobody can remember another answer. */
-  'dns.leads': asActivity('check names', async ({ domain, answers, forgottenAt }: NamesCheck) => {
+  /** Waits until every name server of the domain returns the expected answers and cached old answers have expired. */
+  'dns.leads': asActivity('check DNS records', async ({ domain, answers, forgottenAt }: NamesCheck) => {
     const signal = Context.current().cancellationSignal;
-    const { nameServers } = await mustBeServed(dns, domain, signal);
-    const asked = nameServers.flatMap((server) =>
+    const { nameServers } = await requireNameServers(dns, domain, signal);
+    const queries = nameServers.flatMap((server) =>
       answers.map((answer) => wrongAnswer(dns, server, answer, signal)),
     );
-    const [wrong] = (await Promise.all(asked)).filter((one) => one !== undefined);
+    const [wrong] = (await Promise.all(queries)).filter((one) => one !== undefined);
     if (wrong !== undefined) throw new NotYet(wrong, pollMs);
     const leftMs = Date.parse(forgottenAt) - surelyNow();
-    if (leftMs > 0) throw new NotYet(`resolvers may remember the old answer until ${forgottenAt}`, leftMs);
+    if (leftMs > 0) throw new NotYet(`resolvers may cache the old answer until ${forgottenAt}`, leftMs);
     return { nameServers };
   }),
 });
 
-async function mustBeServed(dns: Dns, domain: string, signal: AbortSignal) {
+async function requireNameServers(dns: Dns, domain: string, signal: AbortSignal) {
   const served = await nearestServed(dns, domain, signal);
   if (served !== undefined) return served;
-  throw new NotYet(`waiting until "${domain}" or a domain above it has name servers`, DELAY_MS);
+  throw new NotYet(`waiting until "${domain}" or a parent domain has name servers`, DELAY_MS);
 }
 
-/** What a name server answers otherwise than it shall; any name has the answer of a wildcard. */
+/** Describes how a name server's answer differs from the expected one. Tests a wildcard with an arbitrary name. */
 async function wrongAnswer(
   dns: Dns,
   server: string,
-  { name, type, values, or = [] }: Answer,
+  { name, type, values, or = [] }: ExpectedAnswer,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { answers } = await dns.askAuthority([server], name.replace('*', 'any-name'), type, signal);
@@ -106,7 +109,7 @@ const textOf = (values: readonly string[]): string => values.toSorted().join(', 
 export interface NamesWanted {
   readonly bucket: string;
   readonly zone: string;
-  /** Asked for beside the wildcard and the domain, where the records cannot be read. */
+  /** Names to query, besides the wildcard and the domain itself, if the records cannot be read from Route 53. */
   readonly names: readonly string[];
 }
 
@@ -114,9 +117,9 @@ export const stillLedQueries = (
   { s3, route53 }: Pick<Clients, 's3' | 'route53'>,
   { dns }: Pick<ActivitySettings, 'dns'>,
 ) => ({
-  /** Names of the environment that lead to a zone now. */
+  /** Finds the environment's DNS records that currently point at the zone. */
   'names.led': asActivity(
-    'look which names lead to the zone',
+    'find the DNS records that point at the zone',
     async ({ bucket, zone, names }: NamesWanted): Promise<StillLed> => {
       const signal = Context.current().cancellationSignal;
       const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);

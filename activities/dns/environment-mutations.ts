@@ -7,7 +7,7 @@ import { fenceReader } from '../cloud/fences.ts';
 import { writeSeen } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-/** What an operation writes of where the names of its environment lead. */
+/** An update to the environment record, which stores the zones that the environment's DNS records point at. */
 export type EnvironmentNote = Pick<EnvironmentRecord, 'promoted' | 'shares' | 'promotion' | 'updatedAt'> & {
   readonly bucket: string;
   readonly operation: string;
@@ -15,27 +15,27 @@ export type EnvironmentNote = Pick<EnvironmentRecord, 'promoted' | 'shares' | 'p
 
 export const environmentMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
   /**
-   * Writes where the names lead, or may lead while they are moved. Of two promotions the second is refused while the first
-   * still holds its zone; one that was terminated holds nothing.
+   * Records which zones the environment's DNS records point at, or may point at during a promotion.
+   * Fails with `Conflict` while another promotion still holds its zone's lock. A terminated promotion holds no lock.
    */
   'environment.note': asActivity(
-    'write which zone is promoted',
+    'record the promoted zone',
     async ({ bucket, operation, ...note }: EnvironmentNote) => {
       const signal = Context.current().cancellationSignal;
-      const there = await readEnvironment(s3, bucket, signal);
-      const other = there?.record.promotion;
+      const stored = await readEnvironment(s3, bucket, signal);
+      const other = stored?.record.promotion;
       if (other !== undefined && other.operation !== operation) {
         const held = await fenceReader(s3, bucket)(other.zone, signal);
         if (held?.holders?.some((holder) => holder.operation === other.operation))
           throw new ZonewrightError(
             'Conflict',
-            `Cannot move the names of the environment: "${other.operation}" is moving them to zone "${other.zone}"`,
+            `Cannot update the environment's DNS records: "${other.operation}" is pointing them at zone "${other.zone}"`,
           );
       }
-      // The note replaces these three fields, also by leaving them out. Fields of a newer release stay.
-      const { promoted: _promoted, shares: _shares, promotion: _promotion, ...kept } = there?.record ?? {};
+      // The update replaces these three fields, even if it omits them. Fields written by a newer release are preserved.
+      const { promoted: _promoted, shares: _shares, promotion: _promotion, ...kept } = stored?.record ?? {};
       const record: EnvironmentRecord = { ...kept, format: 1, ...note };
-      await writeSeen(s3, { bucket, key: ENVIRONMENT_KEY }, record, there?.etag);
+      await writeSeen(s3, { bucket, key: ENVIRONMENT_KEY }, record, stored?.etag);
     },
   ),
 });

@@ -27,8 +27,8 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 type Ref = RefOf<'hosted-zone'>;
 
 /**
- * Zones of one name may be many; ours is the one whose caller reference is the step's token. Route 53 takes no tags at
- * creation, so the comment names the owner, too: sweeps read it.
+ * Handler for Route 53 hosted zones. Names are not unique, so the step's token is used as the caller reference.
+ * Route 53 cannot tag a hosted zone at creation, so the owner is also written to the comment, where sweeps read it.
  */
 export function hostedZoneHandler({
   route53,
@@ -41,7 +41,7 @@ export function hostedZoneHandler({
       const answers = await Promise.all(named.map(({ Id }) => details(given(Id, 'Id'), signal)));
       return answers.flatMap((answer) => {
         const { HostedZone: zone, DelegationSet: set, VPCs = [] } = answer ?? {};
-        // Each VPC may have a private one of this name.
+        // Each VPC can have its own private hosted zone with this name.
         const isHere = plan.vpc
           ? VPCs.some(({ VPCId }) => VPCId === plan.vpc?.id)
           : !zone?.Config?.PrivateZone;
@@ -76,7 +76,7 @@ export function hostedZoneHandler({
       return ref;
     },
 
-    /** With whatever records it holds: Route 53 deletes only an empty zone, and without it they answer nobody. */
+    /** Deletes all records first, because Route 53 only deletes empty hosted zones. */
     async remove(ref, _plan, { signal }) {
       await unlessGone(deleteAllRecords(route53, ref.id, signal));
       await unlessGone(route53.send(new DeleteHostedZoneCommand({ Id: ref.id }), { abortSignal: signal }));
@@ -93,20 +93,20 @@ export function hostedZoneHandler({
   };
 }
 
-/** Zones are listed in the order of their names, from the one that is asked for. */
+/** Lists the hosted zones with this name. Route 53 returns them sorted by name, starting at the requested one. */
 async function zonesNamed(route53: Route53Client, name: string, signal: AbortSignal): Promise<HostedZone[]> {
   const zones = await allPages<HostedZone, ListHostedZonesByNameCommandInput>(
     async (from = { DNSName: name }) => {
       const page = await route53.send(new ListHostedZonesByNameCommand(from), { abortSignal: signal });
       const { NextDNSName: DNSName, NextHostedZoneId: HostedZoneId } = page;
-      const goesOn = page.IsTruncated === true && DNSName === name;
-      return { items: page.HostedZones ?? [], next: goesOn ? { DNSName, HostedZoneId } : undefined };
+      const hasMore = page.IsTruncated === true && DNSName === name;
+      return { items: page.HostedZones ?? [], next: hasMore ? { DNSName, HostedZoneId } : undefined };
     },
   );
   return zones.filter(({ Name }) => Name === name);
 }
 
-/** `zonewright:operation=… zonewright:zone=…`: 256 characters at most, so what a sweep asks for comes first. */
+/** Builds `zonewright:operation=… zonewright:zone=…`. The limit is 256 characters, so sweep keys come first. */
 const ownerComment = ({ operation, zone, environment, step }: Owner): string =>
   Object.entries({ operation, zone, environment, step })
     .filter(([, value]) => value !== undefined)
@@ -123,16 +123,19 @@ const idOf = (zone: HostedZone): string => given(zone.Id, 'Id').split('/').at(-1
 const serversOf = (names: readonly string[] = []): string[] =>
   names.map((name) => name.replace(/\.$/, '')).toSorted();
 
-/** Ten at a time: https://docs.aws.amazon.com/Route53/latest/APIReference/API_ChangeTagsForResource.html */
+/**
+ * Sets or removes tags, in batches of ten (the API limit).
+ * https://docs.aws.amazon.com/Route53/latest/APIReference/API_ChangeTagsForResource.html
+ */
 export async function tagHostedZone(
   route53: Clients['route53'],
   ResourceId: string,
   tags: Changes,
   abortSignal: AbortSignal,
 ): Promise<void> {
-  for (const some of batchesOf(Object.entries(tags), 10)) {
-    const AddTags = some.flatMap(([Key, Value]) => (Value === null ? [] : [{ Key, Value }]));
-    const RemoveTagKeys = some.flatMap(([key, value]) => (value === null ? [key] : []));
+  for (const batch of batchesOf(Object.entries(tags), 10)) {
+    const AddTags = batch.flatMap(([Key, Value]) => (Value === null ? [] : [{ Key, Value }]));
+    const RemoveTagKeys = batch.flatMap(([key, value]) => (value === null ? [key] : []));
     const command = new ChangeTagsForResourceCommand({
       ResourceType: 'hostedzone',
       ResourceId,
@@ -143,7 +146,7 @@ export async function tagHostedZone(
   }
 }
 
-/** The one of the account, whoever made it. */
+/** Handler for the account's reusable delegation set, which all zones share. */
 export const delegationSetHandler = ({
   route53,
 }: Pick<Clients, 'route53'>): ResourceHandler<PlanOf<'delegation-set'>, RefOf<'delegation-set'>> => ({
@@ -166,14 +169,14 @@ export const delegationSetHandler = ({
     return refOf(given(DelegationSet, 'DelegationSet'));
   },
 
-  /** Nothing: parents delegate to its name servers, and a new set would have others. */
+  /** Never deleted: parent domains delegate to its name servers, and a new set would get different ones. */
   async remove() {},
 
-  /** Shared by all zones of the account, so it is nobody's leftover. */
+  /** Shared by all zones in the account, so it is never a leftover. */
   leftovers: () => Promise.resolve([]),
 });
 
-/** Without the prefix `/delegationset/`, which requests take or leave. */
+/** Strips the prefix `/delegationset/` from the id; it is optional in requests. */
 const refOf = (set: DelegationSet): RefOf<'delegation-set'> => ({
   id: given(set.Id, 'Id').split('/').at(-1) ?? '',
   nameServers: (set.NameServers ?? []).map((name) => name.replace(/\.$/, '')).toSorted(),

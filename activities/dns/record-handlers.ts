@@ -30,16 +30,19 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 type Plan = PlanOf<'dns-records'>;
 type Ref = RefOf<'dns-records'>;
 
-/** Records bear no tags: the zone with name and type is their natural name, and their values say whose they are. */
+/**
+ * Handler for DNS records. Records cannot be tagged, so they are identified by hosted zone, name and type,
+ * and count as ours if their values match the plan.
+ */
 export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): ResourceHandler<Plan, Ref> {
   const change = async (
     plan: Plan,
     Action: 'CREATE' | 'UPSERT',
     signal: AbortSignal,
-    going: readonly ResourceRecordSet[] = [],
+    obsolete: readonly ResourceRecordSet[] = [],
   ): Promise<Ref> => {
     const changes = [
-      ...going.map((set): Change => ({ Action: 'DELETE', ResourceRecordSet: set })),
+      ...obsolete.map((set): Change => ({ Action: 'DELETE', ResourceRecordSet: set })),
       ...plan.records.map((record): Change => ({ Action, ResourceRecordSet: recordSetOf(record) })),
     ];
     const changeId = await changeRecords(route53, plan.hostedZoneId, changes, signal);
@@ -49,9 +52,9 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
     async describe(plan, context) {
       const read = () => orAbsent(recordSetsOf(route53, plan.hostedZoneId, context.signal));
       const sets = (await surveyed(context, plan.hostedZoneId, read)) ?? [];
-      const there = planned(plan, sets);
-      if (there.length === 0) return [];
-      const mismatch = there.flatMap(({ set, wanted }) =>
+      const existing = planned(plan, sets);
+      if (existing.length === 0) return [];
+      const mismatch = existing.flatMap(({ set, wanted }) =>
         differences({ [recordKey(set.Name, set.Type)]: [valuesOf(set), valuesOf(wanted)] }),
       );
       const keys = new Set(sets.map(setKey));
@@ -63,24 +66,24 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
       ];
     },
 
-    /** CREATE refuses what exists; an UPSERT would write over somebody else's. */
+    /** CREATE fails on an existing record, whereas UPSERT would overwrite a record that is not ours. */
     create: (plan, { signal }) => change(plan, 'CREATE', signal),
 
-    /** Adopted ones are written again with the same values, to have a change to wait for. */
+    /** Rewrites adopted records with the same values, to get a change id to wait for. */
     complete: async (ref, plan, { signal }) =>
       ref.changeId === undefined ? change(plan, 'UPSERT', signal) : ref,
 
-    /** As one batch: no name is without an answer in between. */
+    /** Uses a single change batch, so every name keeps resolving throughout. */
     async amend(_ref, plan, former, { signal }) {
       const wanted = plan.records.map(recordSetOf);
-      const going = new Set(former.flatMap(({ records }) => records.map(recordSetOf).map(setKey)));
-      for (const set of wanted) going.delete(setKey(set));
+      const obsolete = new Set(former.flatMap(({ records }) => records.map(recordSetOf).map(setKey)));
+      for (const set of wanted) obsolete.delete(setKey(set));
       const sets = await recordSetsOf(route53, plan.hostedZoneId, signal);
       return change(
         plan,
         'UPSERT',
         signal,
-        sets.filter((set) => going.has(setKey(set))),
+        sets.filter((set) => obsolete.has(setKey(set))),
       );
     },
 
@@ -97,8 +100,8 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
     },
 
     /**
-     * Those in a zone's own hosted zone go with it. What can stay behind is its delegation in the hosted zone of a
-     * parent domain, which says which zone it belongs to; it does not say which operation made it.
+     * Records in a zone's own hosted zone are deleted with it. Only the delegation in a parent domain's hosted zone
+     * can be left behind. Its name identifies the zone, but not the operation that created it.
      */
     async leftovers(scope, { signal }) {
       if (!('environment' in scope && 'zone' in scope)) return [];
@@ -123,14 +126,14 @@ export function dnsRecordsHandler({ route53 }: Pick<Clients, 'route53'>): Resour
   };
 }
 
-/** Sets that share a name are told apart by their identifiers. */
+/** Includes the set identifier, because weighted record sets share a name. */
 const setKey = ({ Name, Type, SetIdentifier = '' }: ResourceRecordSet): string =>
   `${recordKey(Name, Type)} ${SetIdentifier}`;
 
 const refId = (plan: Plan): string =>
   `${plan.hostedZoneId}/${plan.records.map(({ name, type }) => recordKey(name, type)).join(',')}`;
 
-/** The planned record sets that exist, each beside what the plan says. */
+/** Pairs each existing record set with its counterpart in the plan. */
 function planned(plan: Plan, sets: readonly ResourceRecordSet[]) {
   const wanted = new Map(plan.records.map(recordSetOf).map((set) => [setKey(set), set]));
   return sets.flatMap((set) => {
@@ -139,48 +142,56 @@ function planned(plan: Plan, sets: readonly ResourceRecordSet[]) {
   });
 }
 
-type PlanInEnvironmentNames = PlanOf<'environment-names'>;
-type RefInEnvironmentNames = RefOf<'environment-names'>;
+type EnvironmentNamesPlan = PlanOf<'environment-names'>;
+type EnvironmentNamesRef = RefOf<'environment-names'>;
 
 /**
- * Names have one place to lead to, so what stands there says whether it is done. Route 53 carries a batch out whole or
- * not at all, and deletes only what is exactly as it is told: who moved the names meanwhile is not written over.
+ * Handler that points the environment's DNS records at a zone. The current records show whether the step is done.
+ * Route 53 applies a batch atomically and only deletes exact matches, so a concurrent change is never overwritten.
  */
 export function environmentNamesHandler({
   route53,
-}: Pick<Clients, 'route53'>): ResourceHandler<PlanInEnvironmentNames, RefInEnvironmentNames> {
-  const standing = async ({ hostedZoneId, records, before }: PlanInEnvironmentNames, signal: AbortSignal) => {
+}: Pick<Clients, 'route53'>): ResourceHandler<EnvironmentNamesPlan, EnvironmentNamesRef> {
+  const currentRecords = async (
+    { hostedZoneId, records, before }: EnvironmentNamesPlan,
+    signal: AbortSignal,
+  ) => {
     const keys = [...records, ...before].map(({ name, type }) => recordKey(name, type));
     const sets = (await orAbsent(recordSetsOf(route53, hostedZoneId, signal))) ?? [];
     return textOf(sets.filter(({ Name, Type }) => keys.includes(recordKey(Name, Type))));
   };
   const replace = async (
-    plan: PlanInEnvironmentNames,
-    old: PlanInEnvironmentNames['records'],
-    by: PlanInEnvironmentNames['records'],
+    plan: EnvironmentNamesPlan,
+    old: EnvironmentNamesPlan['records'],
+    by: EnvironmentNamesPlan['records'],
     signal: AbortSignal,
-  ): Promise<RefInEnvironmentNames> => {
+  ): Promise<EnvironmentNamesRef> => {
     const changes = [...changesOf('DELETE', old), ...changesOf('CREATE', by)];
     const changeId = await changeRecords(route53, plan.hostedZoneId, changes, signal);
     return { id: plan.hostedZoneId, ...(changeId === undefined ? {} : { changeId }) };
   };
   return {
     async describe(plan, { signal }) {
-      const there = await standing(plan, signal);
-      if (there === textOf(plan.before.map(recordSetOf))) return [];
-      const isMoved = there === textOf(plan.records.map(recordSetOf));
-      const mismatch = isMoved ? [] : [`somebody else has moved them: ${there || 'nothing'} stands there`];
+      const existing = await currentRecords(plan, signal);
+      if (existing === textOf(plan.before.map(recordSetOf))) return [];
+      const isMoved = existing === textOf(plan.records.map(recordSetOf));
+      const mismatch = isMoved
+        ? []
+        : [`the records were changed outside this operation: found ${existing || 'none'}`];
       return [{ ref: { id: plan.hostedZoneId }, owned: isMoved, attempt: 0, mismatch }];
     },
 
     create: (plan, { signal }) => replace(plan, plan.before, plan.records, signal),
 
-    /** An attempt before this one may have moved them: they are written again, to have a change to wait for. */
+    /** If an earlier attempt changed the records, rewrites them to get a change id to wait for. */
     complete: async (ref, plan, { signal }) =>
       ref.changeId === undefined ? replace(plan, plan.records, plan.records, signal) : ref,
 
     async remove(_ref, plan, { signal }) {
-      if (plan === undefined || (await standing(plan, signal)) !== textOf(plan.records.map(recordSetOf)))
+      if (
+        plan === undefined ||
+        (await currentRecords(plan, signal)) !== textOf(plan.records.map(recordSetOf))
+      )
         return;
       await replace(plan, plan.records, plan.before, signal);
     },
@@ -191,10 +202,10 @@ export function environmentNamesHandler({
   };
 }
 
-const changesOf = (Action: 'DELETE' | 'CREATE', records: PlanInEnvironmentNames['records']): Change[] =>
+const changesOf = (Action: 'DELETE' | 'CREATE', records: EnvironmentNamesPlan['records']): Change[] =>
   records.map((record) => ({ Action, ResourceRecordSet: recordSetOf(record) }));
 
-/** Record sets in words that are the same for the same records. */
+/** Formats record sets as canonical text, for comparison. */
 const textOf = (sets: readonly ResourceRecordSet[]): string =>
   sets
     .map((set) =>
@@ -212,15 +223,15 @@ const textOf = (sets: readonly ResourceRecordSet[]): string =>
     .toSorted()
     .join(', ');
 
-type PlanInHealthCheck = PlanOf<'health-check'>;
+type HealthCheckPlan = PlanOf<'health-check'>;
 
-/** The shortest interval that there is; three looks that fail make an endpoint ill. */
-const LOOKS = { RequestInterval: 10, FailureThreshold: 3 } as const;
+/** The shortest interval that Route 53 offers. Three failed checks mark an endpoint as unhealthy. */
+const CHECK_SETTINGS = { RequestInterval: 10, FailureThreshold: 3 } as const;
 
-/** Ours is the one whose caller reference is the step's token: asked for again with it, Route 53 answers the same. */
+/** Handler for Route 53 health checks. The step's token is the caller reference, which makes creation idempotent. */
 export function healthCheckHandler({
   route53,
-}: Pick<Clients, 'route53'>): ResourceHandler<PlanInHealthCheck, RefOf<'health-check'>> {
+}: Pick<Clients, 'route53'>): ResourceHandler<HealthCheckPlan, RefOf<'health-check'>> {
   const all = (signal: AbortSignal) =>
     everything(
       paginateListHealthChecks({ client: route53 }, {}, { abortSignal: signal }),
@@ -244,14 +255,14 @@ export function healthCheckHandler({
 
     async create({ domain, port }, { token, signal }) {
       const HealthCheckConfig = {
-        ...LOOKS,
+        ...CHECK_SETTINGS,
         Type: 'TCP',
         FullyQualifiedDomainName: domain,
         Port: port,
       } as const;
       const command = new CreateHealthCheckCommand({ CallerReference: token, HealthCheckConfig });
-      const { HealthCheck: made } = await route53.send(command, { abortSignal: signal });
-      return { id: given(made?.Id, 'Id') };
+      const { HealthCheck: created } = await route53.send(command, { abortSignal: signal });
+      return { id: given(created?.Id, 'Id') };
     },
 
     async complete(ref, _plan, { tags, signal }) {

@@ -26,8 +26,8 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 
 /**
- * Its claim is the first thing in the folder and says whose it is; what else comes to lie there is written by the
- * zone's own worker, which may not delete.
+ * Handler for a backup's folder in the zone store. It writes the first object, the claim, which identifies the owner.
+ * The zone's own Temporal worker writes the rest, and has no permission to delete.
  */
 export const etcdBackupHandler = (
   { s3 }: Pick<Clients, 's3'>,
@@ -42,7 +42,7 @@ export const etcdBackupHandler = (
         ref: { id: folder },
         owned: ownsObject(owner, object),
         attempt: attemptOfObject(object),
-        mismatch: isClaim ? [] : ['its claim is not as planned'],
+        mismatch: isClaim ? [] : ['its claim object differs from the plan'],
       },
     ];
   },
@@ -62,7 +62,7 @@ export const etcdBackupHandler = (
     await removeBackup(s3, bucket, id, signal);
   },
 
-  /** Of an operation only: backups outlive the zone that they are of. What somebody pinned is no leftover. */
+  /** Only applies to an operation's scope, because backups outlive their zone. A pinned backup is not a leftover. */
   async leftovers(scope, { signal }) {
     if (!('operation' in scope) || scope.zone === undefined) return [];
     const { pins } = await readRetention(storeOf(s3, store, signal), scope.zone);
@@ -73,7 +73,7 @@ export const etcdBackupHandler = (
   },
 });
 
-/** Removes everything of a backup, the record first: what a crash leaves of it is then no backup any more. */
+/** Deletes a backup's objects. The record is deleted first, so a partly deleted backup is never listed as valid. */
 export async function removeBackup(
   s3: Clients['s3'],
   bucket: string,
@@ -95,8 +95,8 @@ const keyOf = ({ roleId, instanceId, storePrefix }: Plan): string =>
   machineKeys(`${roleId}:${instanceId}`, storePrefix).snapshot;
 
 /**
- * S3 copies by itself. What it copies in one call it hashes, and that must be what was proven; of a larger one it has no hash of
- * the whole, and the machine, which looks at that before it restores anything, is the first to know.
+ * Handler for the server-side copy of a snapshot into a machine's folder. S3 hashes a single-request copy, and the
+ * hash must match the proven snapshot. A multipart copy has no overall hash; the machine verifies it before restoring.
  */
 export const snapshotCopyHandler = (
   { s3 }: Pick<Clients, 's3'>,

@@ -30,20 +30,20 @@ import type { BackupAccess } from '../zone-access.ts';
 
 export interface SnapshotInput {
   readonly bucket: string;
-  /** Folder of the backup, as its effect made it. */
+  /** The backup's folder, created by the `etcd-backup` handler. */
   readonly folder: string;
   readonly backup: string;
 }
 
 export interface ProveInput extends SnapshotInput {
-  /** The operation that proves it. */
+  /** Id of the operation that proves the backup. */
   readonly operation: string;
 }
 
 export const backupMutations = (etcd: EtcdAccess, { s3, scratch }: BackupAccess) => ({
   /**
-   * Streams a snapshot into the folder and says what is true of it. An attempt that died starts over under another key;
-   * `backup.settle` writes down which counts, and removes what the others left.
+   * Streams an etcd snapshot into the backup's folder and returns its metadata. Each attempt uploads to a new key;
+   * `backup.settle` records the successful one and deletes the others.
    */
   'etcd.snapshot': asActivity('back up etcd', async (input: SnapshotInput): Promise<SnapshotRecord> => {
     const signal = Context.current().cancellationSignal;
@@ -52,8 +52,8 @@ export const backupMutations = (etcd: EtcdAccess, { s3, scratch }: BackupAccess)
   }),
 
   /**
-   * Fetches the very version that the record names, restores it into an etcd of its own and compares. What differs is
-   * a verdict and no failure; `backup.proven` writes it beside the snapshot either way.
+   * Downloads the recorded snapshot version, restores it into a scratch etcd and compares the result with the record.
+   * A mismatch is returned as a verdict, not thrown. `backup.proven` stores the verdict next to the snapshot.
    */
   'etcd.prove': asActivity('prove the backup', async (input: ProveInput): Promise<ProofRecord> => {
     const signal = Context.current().cancellationSignal;
@@ -92,16 +92,16 @@ async function takeSnapshot(
 ): Promise<SnapshotRecord> {
   const { activityId, attempt: tried } = Context.current().info;
   const startedAt = new Date().toISOString();
-  // Whatever runs, runs for itself: a server that was brought back may give the same attempt out again.
+  // The random suffix keeps keys unique even if a restored Temporal server dispatches the same attempt twice.
   const attempt = `${activityId}-${tried}-${randomBytes(4).toString('hex')}`;
   const key = backupKeys(folder).snapshot(attempt);
-  const onBytes = sayOften((bytes) => `${amount(bytes)} of about ${amount(member.dbBytes)} stored`);
+  const onBytes = sayOften((bytes) => `${amount(bytes)} of about ${amount(member.dbBytes)} uploaded`);
   const bytes = snapshotBytes(member, signal);
   const first = await bytes.next();
   const state = stateAt(member, mark.revision);
-  // Said once the snapshot is stored: the member can be asked while it sends.
+  // The query runs while the member streams the snapshot. An error surfaces when it is awaited, after the upload.
   state.catch(() => undefined);
-  const uploaded = await uploadStream(s3, { bucket, key }, following(first, bytes), { signal, onBytes });
+  const uploaded = await uploadStream(s3, { bucket, key }, prepend(first, bytes), { signal, onBytes });
   return {
     format: 1,
     backup,
@@ -116,15 +116,15 @@ async function takeSnapshot(
   };
 }
 
-async function* following(first: IteratorResult<Buffer, void>, rest: AsyncGenerator<Buffer>) {
+async function* prepend(first: IteratorResult<Buffer, void>, rest: AsyncGenerator<Buffer>) {
   if (!first.done) yield first.value;
   yield* rest;
 }
 
-/** etcd writes its log ahead in files of 64 MB. */
-const LOG_BYTES = 128 * 1024 * 1024;
+/** Disk space reserved for etcd's write-ahead log, which is allocated in 64 MB files. */
+const WAL_BYTES = 128 * 1024 * 1024;
 
-/** What is found of the snapshot that the record names: its bytes, and what an etcd restored from them holds. */
+/** Downloads and restores the recorded snapshot. Returns its size and hash, and the state of the restored etcd. */
 async function gatherEvidence(
   s3: S3Client,
   scratch: ScratchSettings,
@@ -132,45 +132,48 @@ async function gatherEvidence(
   record: SnapshotRecord,
   signal: AbortSignal,
 ): Promise<ProofEvidence> {
-  await requireRoom(scratch.folder, 2 * record.bytes + LOG_BYTES);
-  return withScratchFolder(scratch, async (own) => {
-    const file = join(own, 'snapshot.db');
+  await requireRoom(scratch.folder, 2 * record.bytes + WAL_BYTES);
+  return withScratchFolder(scratch, async (workDir) => {
+    const file = join(workDir, 'snapshot.db');
     const object = await fetchVersion(s3, { bucket, record, file }, signal);
     if (object === undefined) return {};
-    say('restoring it into a scratch etcd');
+    say('restoring the snapshot into a scratch etcd');
     try {
-      const restored = await withRestored(scratch, own, file, signal, async (client) => {
+      const restored = await withRestored(scratch, workDir, file, signal, async (client) => {
         await rm(file);
-        say('comparing what is in it');
+        say('verifying the restored data');
         return stateOf(client, record);
       });
       return { object, restored };
     } catch (error) {
       if (!(error instanceof SnapshotRefused)) throw error;
-      return { object, refused: error.message.replaceAll(`${own}/`, '') };
+      return { object, refused: error.message.replaceAll(`${workDir}/`, '') };
     }
   });
 }
 
 async function stateOf(client: Etcd3, { nonce, revision, hash }: SnapshotRecord): Promise<RestoredState> {
   const { header } = await client.maintenance.status();
-  const orBecause = (error: unknown) => ({ because: (error as Error).message });
+  const asReason = (error: unknown) => ({ because: (error as Error).message });
   return {
     revision: header.revision,
     nonce: nonce && (await nonceAt(client, nonce)),
-    keys: await keysAt(client, revision).catch(orBecause),
-    hash: await hashAsOf(client, revision, hash).catch(orBecause),
+    keys: await keysAt(client, revision).catch(asReason),
+    hash: await hashAsOf(client, revision, hash).catch(asReason),
   };
 }
 
-/** Another backup may have written a later one since; and what is no longer kept at its revision is read as it is now. */
+/**
+ * Reads the nonce at its own revision, because another backup may have overwritten it since.
+ * Falls back to the current value if that revision has been compacted.
+ */
 async function nonceAt(client: Etcd3, { key, revision }: NonNullable<SnapshotRecord['nonce']>) {
   const at = client.get(key).revision(revision).exec();
   const [kv] = (await at.catch(() => client.get(key).exec())).kvs;
   return kv && { value: kv.value.toString(), revision: kv.mod_revision };
 }
 
-/** The source may have compacted more by the time it was asked for its hash: here the same is compacted first. */
+/** The source may have compacted further before it was hashed, so this compacts the copy to the same revision. */
 async function hashAsOf(client: Etcd3, revision: string, { compactRevision }: StateHash): Promise<StateHash> {
   const hash = await hashAt(client, revision);
   if (BigInt(hash.compactRevision) >= BigInt(compactRevision)) return hash;

@@ -28,11 +28,11 @@ import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.
 type Plan = PlanOf<'etcd-member'>;
 type Ref = RefOf<'etcd-member'>;
 
-/** etcd keeps no tags: beside each member that an operation took in lies who did. */
+/** etcd members cannot be tagged, so this key records the operation that added a member. */
 const ownerKey = (name: string): string => `/zonewright/members/${name}`;
 const ownerSchema = z.object({ operation: z.string() });
 
-/** A learner is a place that its machine, started afterwards, takes: nothing of the old members waits for it. */
+/** Handler that adds an etcd member as a learner, before its machine starts. Learners do not count towards quorum. */
 export const etcdMemberHandler = (etcdOf: EtcdOf): ResourceHandler<Plan, Ref> => ({
   describe: (plan, { owner }) => describeMember(etcdOf(plan.cluster), plan, owner),
 
@@ -45,7 +45,7 @@ export const etcdMemberHandler = (etcdOf: EtcdOf): ResourceHandler<Plan, Ref> =>
       (members) => {
         const others = Object.fromEntries(members.map(({ name, peerUrls }) => [name, peerUrls[0] ?? '']));
         const started = Object.fromEntries(Object.entries(others).filter(([name]) => name !== ''));
-        requireCompany(action, started, plan.others);
+        requirePlannedMembers(action, started, plan.others);
         return { change: 'add-learner', name: plan.name, peerUrl: plan.peerUrl };
       },
       signal,
@@ -64,7 +64,7 @@ export const etcdMemberHandler = (etcdOf: EtcdOf): ResourceHandler<Plan, Ref> =>
   leftovers: 'with its parent',
 });
 
-function requireCompany(
+function requirePlannedMembers(
   action: string,
   real: Readonly<Record<string, string>>,
   planned: Readonly<Record<string, string>>,
@@ -78,11 +78,11 @@ function requireCompany(
   if (texts[0] === texts[1]) return;
   throw new ZonewrightError(
     'GateFailed',
-    `Cannot ${action}: it is planned beside ${texts[1] || 'nobody'}; the members are ${texts[0] || 'nobody'}`,
+    `Cannot ${action}: the plan expects the other members to be ${texts[1] || 'none'}; found ${texts[0] || 'none'}`,
   );
 }
 
-/** The member at the planned address, with whose it is. */
+/** Finds the member at the planned peer URL, and checks whether this operation added it. */
 async function describeMember(
   access: EtcdAccess,
   member: MemberOf,
@@ -91,7 +91,7 @@ async function describeMember(
   const found = memberAt(await listMembers(access), member);
   if (!found) return [];
   const { id, name, started, isLearner } = found;
-  const text = await withEtcd(access, 'read who made a member', (client) =>
+  const text = await withEtcd(access, 'read the owner of an etcd member', (client) =>
     client.get(ownerKey(member.name)).string(),
   );
   const owned = text !== null && ownerSchema.parse(JSON.parse(text)).operation === operation;
@@ -99,19 +99,23 @@ async function describeMember(
   return [{ ref: { id }, owned, attempt: 0, mismatch, isLearner, started }];
 }
 
-/** Removes a member and forgets who made it. @throws {ZonewrightError} `GateFailed` when quorum would be lost */
+/**
+ * Removes an etcd member and its owner key.
+ *
+ * @throws {ZonewrightError} `GateFailed` if quorum would be lost
+ */
 export const forgetMember = (access: EtcdAccess, member: MemberOf, signal: AbortSignal): Promise<void> =>
   removeMember(access, member, signal, async (client) => {
     await client.delete().key(ownerKey(member.name));
   });
 
-type PlanInEtcdVoter = PlanOf<'etcd-voter'>;
+type VoterPlan = PlanOf<'etcd-voter'>;
 
-/** Promotes a learner once it has caught up; etcd itself refuses before. Taking the vote back takes the member out. */
+/** Handler that promotes a learner once it has caught up; etcd refuses earlier. The undo removes the member. */
 export const etcdVoterHandler = (
   etcdOf: EtcdOf,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
-): ResourceHandler<PlanInEtcdVoter, RefOf<'etcd-voter'>> => ({
+): ResourceHandler<VoterPlan, RefOf<'etcd-voter'>> => ({
   async describe(plan, { owner }) {
     const found = await describeMember(etcdOf(plan.cluster), plan, owner);
     return found.filter(({ isLearner }) => !isLearner);
@@ -124,7 +128,7 @@ export const etcdVoterHandler = (
     if (!member)
       throw new ZonewrightError(
         'GateFailed',
-        `Cannot promote etcd member "${plan.name}": there is none at ${plan.peerUrl}`,
+        `Cannot promote etcd member "${plan.name}": no member has peer URL ${plan.peerUrl}`,
       );
     const { allowed, reasons } = projectChange(members, { change: 'promote', id: member.id });
     if (!allowed)
@@ -142,15 +146,15 @@ export const etcdVoterHandler = (
   leftovers: 'with its parent',
 });
 
-type PlanInDiscoveryMember = PlanOf<'discovery-member'>;
+type DiscoveryMemberPlan = PlanOf<'discovery-member'>;
 
 /**
- * The key that makes a machine a member, and the users of its agents. Repeats find the key by the instance's id, which
- * is in its name, and make the users that are missing.
+ * Handler that registers a machine in the discovery etcd: its member key, and the etcd users of its agents.
+ * The key contains the instance id, so a retry finds it and only creates the missing users.
  */
 export function discoveryMemberHandler(
   access: EtcdAccess,
-): ResourceHandler<PlanInDiscoveryMember, RefOf<'discovery-member'>> {
+): ResourceHandler<DiscoveryMemberPlan, RefOf<'discovery-member'>> {
   return {
     async describe(plan) {
       const { key, value } = memberOf(plan);
@@ -175,8 +179,8 @@ export function discoveryMemberHandler(
 
     async remove(ref, plan) {
       await withDiscovery(access, async (client) => {
-        if (plan !== undefined) await removeTraces(client, plan);
-        // Last: a repeat finds what is left by it.
+        if (plan !== undefined) await removeUsersAndKeys(client, plan);
+        // Deleted last, because a retry uses this key to detect unfinished work.
         await client.delete().key(ref.id).exec();
       });
     },
@@ -185,8 +189,8 @@ export function discoveryMemberHandler(
   };
 }
 
-/** What of a member is in the discovery etcd. */
-function memberOf({ machine, instanceId, privateIp, podCidr, router, withheld }: PlanInDiscoveryMember): {
+/** Returns the key, value and etcd users that represent a machine in the discovery etcd. */
+function memberOf({ machine, instanceId, privateIp, podCidr, router, withheld }: DiscoveryMemberPlan): {
   readonly key: string;
   readonly value: string;
   readonly users: readonly DiscoveryUser[];
@@ -205,8 +209,8 @@ function memberOf({ machine, instanceId, privateIp, podCidr, router, withheld }:
   return { key: memberKey(nodeName({ instanceId, role })), value, users };
 }
 
-async function removeTraces(client: Etcd3, plan: PlanInDiscoveryMember): Promise<void> {
-  // Users first, so that nothing is written again behind our back.
+async function removeUsersAndKeys(client: Etcd3, plan: DiscoveryMemberPlan): Promise<void> {
+  // Delete the users first, so the machine's agents cannot write the keys again.
   for (const user of memberOf(plan).users) await removeUser(client, user);
   if (plan.podCidr === undefined) {
     await client.delete().key(routerKey(plan.instanceId)).exec();

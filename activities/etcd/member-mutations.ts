@@ -8,7 +8,7 @@ import { asActivity } from '../runtime/failures.ts';
 
 export type { EtcdAccess } from '../cloud/etcd/client.ts';
 
-/** Written by whoever has to know that etcd takes writes. */
+/** Key that health checks write to verify that etcd accepts writes. */
 export const HEALTH_KEY = '/zonewright/health';
 const DELAY_MS = 1_000;
 
@@ -17,15 +17,15 @@ export interface EtcdHealth {
 }
 
 export const etcdMutations = (access: EtcdAccess) => ({
-  /** Waits until etcd takes a write and gives it back, all members have started, and there is no alarm. */
+  /** Waits until all members have started, no alarm is active, and a written value can be read back. */
   'etcd.health': asActivity(
     'check etcd',
     ({ members: expected }: { readonly members?: number }): Promise<EtcdHealth> =>
-      lendEtcd(access, (client) => health(client, expected)),
+      lendEtcd(access, (client) => checkHealth(client, expected)),
   ),
 });
 
-async function health(client: Etcd3, expected: number | undefined): Promise<EtcdHealth> {
+async function checkHealth(client: Etcd3, expected: number | undefined): Promise<EtcdHealth> {
   const { members } = await client.cluster.memberList({ linearizable: true });
   const unstarted = members.filter(({ name }) => name === '');
   if (unstarted.length > 0 || (expected !== undefined && members.length !== expected)) {
@@ -36,16 +36,16 @@ async function health(client: Etcd3, expected: number | undefined): Promise<Etcd
   }
   const alarms = await alarmsOf(client);
   if (alarms.length > 0) throw new ZonewrightError('GateFailed', `etcd has alarms: ${alarms.join(', ')}`);
-  // The run and attempt: another check at the same time writes another value.
+  // Unique per run and attempt, so concurrent checks write different values.
   const { activityId, attempt, workflowExecution } = Context.current().info;
   const nonce = `${workflowExecution?.runId}/${activityId}/${attempt}/${Date.now()}`;
   const put = await client.put(HEALTH_KEY).value(nonce);
   const read = await client.get(HEALTH_KEY).exec();
   const stored = read.kvs[0];
   const isOurs = stored?.value.toString() === nonce;
-  // A later write of another check is proof enough that ours was taken.
+  // If another check has overwritten the value at a later revision, our write was accepted too.
   if (!isOurs && BigInt(stored?.mod_revision ?? 0) <= BigInt(put.header.revision)) {
-    throw new ZonewrightError('GateFailed', `etcd gave back another value than was put at "${HEALTH_KEY}"`);
+    throw new ZonewrightError('GateFailed', `etcd did not return the value just written to "${HEALTH_KEY}"`);
   }
   return {
     members: members.map((member) => ({
@@ -56,9 +56,9 @@ async function health(client: Etcd3, expected: number | undefined): Promise<Etcd
   };
 }
 
-export const etcdMemberMutations = (of: EtcdOf) => ({
-  /** Removes a member, however it came in; projected once more right before. Succeeds when it is gone. */
+export const etcdMemberMutations = (etcdFor: EtcdOf) => ({
+  /** Removes an etcd member, whatever added it, after checking quorum again. Succeeds if it is already gone. */
   'etcd.remove': asActivity('remove an etcd member', (member: MemberOf) =>
-    forgetMember(of(member.cluster), member, Context.current().cancellationSignal),
+    forgetMember(etcdFor(member.cluster), member, Context.current().cancellationSignal),
   ),
 });

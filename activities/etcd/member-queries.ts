@@ -7,21 +7,21 @@ import { asActivity } from '../runtime/failures.ts';
 
 const signalOf = () => Context.current().cancellationSignal;
 
-export const etcdMemberQueries = (of: EtcdOf) => ({
-  /** Waits until etcd can be read, alarms or not: what can be read can be backed up. */
+export const etcdMemberQueries = (etcdFor: EtcdOf) => ({
+  /** Waits until etcd serves reads. Alarms are ignored, because a readable etcd can be backed up. */
   'etcd.answers': asActivity('read etcd', () =>
-    lendEtcd(of('kubernetes'), async (client) => {
+    lendEtcd(etcdFor('kubernetes'), async (client) => {
       const { header } = await client.get('/').exec();
       return { revision: header.revision };
     }),
   ),
 
-  /** The gate of a director that joins: everybody healthy, nobody half way. */
+  /** Checks that a director can join: all members are healthy and none is still joining. */
   'etcd.admits': asActivity(
-    'look whether etcd takes a member',
+    'check whether etcd can add a member',
     async ({ cluster, name, peerUrl }: MemberOf): Promise<Projection> => {
       const projected = await requireProjection(
-        of(cluster),
+        etcdFor(cluster),
         `add etcd member "${name}"`,
         () => ({ change: 'add-learner', name, peerUrl }),
         signalOf(),
@@ -30,13 +30,13 @@ export const etcdMemberQueries = (of: EtcdOf) => ({
     },
   ),
 
-  /** The gate of a director that leaves; `undefined` when it is no member any more. */
-  'etcd.releases': asActivity('look whether etcd can miss a member', (member: MemberOf) =>
-    requireRemovable(of(member.cluster), member, signalOf()),
+  /** Checks that a director can be removed without losing quorum. Returns `undefined` if it is no longer a member. */
+  'etcd.releases': asActivity('check whether an etcd member can be removed', (member: MemberOf) =>
+    requireRemovable(etcdFor(member.cluster), member, signalOf()),
   ),
 
-  /** The gate of a director whose machine is replaced under it. */
-  'etcd.spares': asActivity('look whether etcd can do without a member for a while', (member: MemberOf) =>
-    requireSpared(of(member.cluster), member, signalOf()),
+  /** Checks that etcd keeps quorum while a director's machine is replaced. */
+  'etcd.spares': asActivity('check whether etcd tolerates a member being down', (member: MemberOf) =>
+    requireSpared(etcdFor(member.cluster), member, signalOf()),
   ),
 });

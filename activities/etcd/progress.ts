@@ -1,9 +1,9 @@
 import { beat } from '../runtime/heartbeat.ts';
 
-/** What the operation's followers see of the attempt. */
+/** Reports progress in the heartbeat details, where clients that follow the operation read it. */
 export const say = (progress: string): void => beat({ progress });
 
-/** The same, of what changes with every chunk: a few times a second. */
+/** Returns a callback that reports a byte count as progress, at most twice a second. */
 export function sayOften(text: (bytes: number) => string): (bytes: number) => void {
   let next = 0;
   return (bytes) => {

@@ -5,19 +5,19 @@ import { alarmsOf, lendEtcd, type EtcdAccess } from '../cloud/etcd/client.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { HEALTH_KEY } from './member-mutations.ts';
 
-/** Holds what an operation wrote after every backup that it can restore: once restored, it must be gone. */
+/** Marker written just before a restore. It is newer than any backup, so it must be absent afterwards. */
 const MARK_KEY = '/zonewright/restore';
-/** Who serves the API, each entry under a lease of seconds. */
-const SERVERS = '/registry/masterleases/';
-/** What is in use is written anew, within an attempt. */
+/** Prefix under which API servers register their addresses, each with a lease of a few seconds. */
+const API_SERVER_LEASES = '/registry/masterleases/';
+/** Deadline for defragmentation, which rewrites all live data. It must fit into one activity attempt. */
 const DEFRAGMENT_MS = 50_000;
 
 export interface RestoredInput {
-  /** What was written before the backup; absent where an alarm kept etcd from taking it. */
+  /** The nonce written before the backup. Absent if an alarm made etcd read-only at the time. */
   readonly nonce?: SnapshotRecord['nonce'];
-  /** What `etcd.mark` wrote; absent where there was no etcd to write to. */
+  /** The marker that `etcd.mark` wrote. Absent if etcd could not be written to. */
   readonly mark?: string;
-  /** Addresses of the API servers that there are. */
+  /** Addresses of the current API servers. */
   readonly servers: readonly string[];
 }
 
@@ -28,34 +28,39 @@ export interface Marked {
 
 export const restoredMutations = (access: EtcdAccess) => ({
   /**
-   * Writes what the restored etcd must not hold, once, and answers the revision at which it did. One that has an alarm
-   * takes nothing: it stays without a mark.
+   * Writes a marker that must be absent after the restore, and returns its revision. Idempotent.
+   * An etcd with an active alarm rejects writes, so it gets no marker.
    */
-  'etcd.mark': asActivity('mark etcd', ({ mark }: { readonly mark: string }): Promise<Marked> =>
-    lendEtcd(
-      access,
-      async (client) => {
-        if ((await alarmsOf(client)).length > 0)
-          return { revision: (await client.get(MARK_KEY).exec()).header.revision };
-        const written = client.put(MARK_KEY).value(mark);
-        await client.if(MARK_KEY, 'Value', '==', mark).else(written).commit();
-        const [kv] = (await client.get(MARK_KEY).exec()).kvs;
-        if (kv?.value.toString() !== mark)
-          throw new ZonewrightError('GateFailed', `Cannot mark etcd: "${MARK_KEY}" was written by another`);
-        return { mark, revision: kv.mod_revision };
-      },
-      // As it is: what was not marked is not restored either.
-      (error) => error,
-    ),
+  'etcd.mark': asActivity(
+    'write the restore marker',
+    ({ mark }: { readonly mark: string }): Promise<Marked> =>
+      lendEtcd(
+        access,
+        async (client) => {
+          if ((await alarmsOf(client)).length > 0)
+            return { revision: (await client.get(MARK_KEY).exec()).header.revision };
+          const written = client.put(MARK_KEY).value(mark);
+          await client.if(MARK_KEY, 'Value', '==', mark).else(written).commit();
+          const [kv] = (await client.get(MARK_KEY).exec()).kvs;
+          if (kv?.value.toString() !== mark)
+            throw new ZonewrightError(
+              'GateFailed',
+              `Cannot write the restore marker: another client overwrote "${MARK_KEY}"`,
+            );
+          return { mark, revision: kv.mod_revision };
+        },
+        // Fail instead of waiting for etcd: the restore must not proceed without the marker.
+        (error) => error,
+      ),
   ),
 
   /**
-   * The gate of a restore: what was written just before the backup is there, what was written after it is not. Alarms
-   * that came with the backup end, and API servers that are gone are taken from the list of those that serve.
+   * Verifies a restore: the nonce written before the backup is present, and the marker written after it is absent.
+   * Also clears alarms inherited from the backup, and deletes the leases of API servers that no longer exist.
    */
-  'etcd.restored': asActivity('look at the restored etcd', ({ nonce, mark, servers }: RestoredInput) =>
+  'etcd.restored': asActivity('verify the restored etcd', ({ nonce, mark, servers }: RestoredInput) =>
     lendEtcd(access, async (client) => {
-      await endAlarms(client);
+      await clearAlarms(client);
       const [written, marked] = await Promise.all([
         client.get(nonce?.key ?? MARK_KEY).exec(),
         client.get(MARK_KEY).string(),
@@ -64,29 +69,32 @@ export const restoredMutations = (access: EtcdAccess) => ({
       if (nonce && (kv?.value.toString() !== nonce.value || kv.mod_revision !== nonce.revision))
         throw new ZonewrightError(
           'GateFailed',
-          `The etcd that answers does not hold what the backup does: "${nonce.key}"`,
+          `The running etcd does not contain the backup's data: "${nonce.key}" is missing or differs`,
         );
       if (mark !== undefined && marked === mark)
         throw new ZonewrightError(
           'GateFailed',
-          'The etcd that answers holds what was written after the backup',
+          'The running etcd still contains data that was written after the backup',
         );
-      const stale = (await client.getAll().prefix(SERVERS).keys()).filter(
-        (key) => !servers.includes(key.slice(SERVERS.length)),
+      const stale = (await client.getAll().prefix(API_SERVER_LEASES).keys()).filter(
+        (key) => !servers.includes(key.slice(API_SERVER_LEASES.length)),
       );
       for (const key of stale) await client.delete().key(key);
-      return { revision: written.header.revision, stale: stale.map((key) => key.slice(SERVERS.length)) };
+      return {
+        revision: written.header.revision,
+        stale: stale.map((key) => key.slice(API_SERVER_LEASES.length)),
+      };
     }),
   ),
 });
 
 /**
- * A snapshot holds the alarms of its cluster, and the room that its old revisions took. Until those are compacted a write
- * raises the alarm again, and the next attempt begins anew.
+ * Clears the alarms that a snapshot inherits from its cluster. Old revisions still take up space: until they are
+ * compacted, a write raises the alarm again and the activity is retried.
  *
- * @throws {Error} of gRPC, when etcd has no room for a write all the same
+ * @throws {Error} a gRPC error if etcd still has no space for a write
  */
-async function endAlarms(client: Etcd3): Promise<void> {
+async function clearAlarms(client: Etcd3): Promise<void> {
   const { alarms } = await client.maintenance.alarm({ action: 'Get' });
   if (alarms.length === 0) return;
   await client.maintenance.defragment({ deadline: Date.now() + DEFRAGMENT_MS });

@@ -16,11 +16,11 @@ interface BackupFolder {
   readonly folder: string;
 }
 
-/** What is written down of backups and taken away, by workers that no zone has: who steals a border changes no backup. */
+/** Records and deletes backups. These run outside the zone, so a compromised border cannot alter a backup. */
 export const backupsMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
-  /** Says which of the attempts counts, and removes what the others left: begun uploads, and objects that nobody names. */
+  /** Records which snapshot attempt succeeded, and deletes the incomplete uploads and objects of the others. */
   'backup.settle': asActivity(
-    'write down the backup',
+    'record the backup',
     async ({ bucket, folder, record }: BackupFolder & { readonly record: SnapshotRecord }) => {
       const signal = Context.current().cancellationSignal;
       await putOnce(s3, { bucket, key: backupKeys(folder).record }, record);
@@ -35,11 +35,12 @@ export const backupsMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
     },
   ),
 
+  /** Stores the result of `etcd.prove` next to the snapshot. */
   'backup.proven': asActivity(
-    'write down the proof',
+    'record the proof',
     async ({ bucket, folder, proof }: BackupFolder & { readonly proof: ProofRecord }) => {
       const { cancellationSignal: signal, info } = Context.current();
-      // One for each time it is proven: a person's retry is another look.
+      // One key per activity, so a retry requested by a user is stored as a separate proof.
       const key = backupKeys(folder).proof(`${proof.operation}-${info.activityId}`);
       await putObject(s3, { bucket, key }, JSON.stringify(proof), undefined, { signal });
       return { key };
@@ -47,14 +48,14 @@ export const backupsMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
   ),
 
   /**
-   * Removes the backups that neither a rule of the zone nor a pin keeps, the oldest first. What is decided is decided from
-   * what is there now, and written down before the first goes: from then on nobody can pin it.
+   * Deletes the backups that no retention rule or pin keeps, oldest first. The selection is based on the current
+   * listing and is recorded before the first deletion; from then on, those backups cannot be pinned.
    */
   'backup.retain': asActivity('remove old backups', (backups: BackupsOf) => removeOldBackups(s3, backups)),
 
   /**
-   * The same, but also keeps what `rules` keep. It has a name of its own because an older worker would ignore an extra
-   * field of `backup.retain`, and delete those backups.
+   * Like `backup.retain`, but also keeps the backups that `rules` select. It is a separate activity because an older
+   * worker would ignore an extra field of `backup.retain`, and delete those backups.
    */
   'backup.retainAtLeast': asActivity(
     'remove old backups',
@@ -70,17 +71,17 @@ async function removeOldBackups(
 ): Promise<{ removed: string[] }> {
   const signal = Context.current().cancellationSignal;
   const store = storeOf(s3, bucket, signal);
-  let going: readonly Backup[] = [];
+  let expired: readonly Backup[] = [];
   await changeRetention(store, zone, async (record) => {
-    // With the earlier of two clocks, one that is ahead makes no backup look abandoned.
+    // Use the earlier of the two clocks, so a fast clock cannot make a running backup look abandoned.
     const backups = await readBackups(store, zone, surelyNow());
     const rules = alsoKeep === undefined ? record.rules : combinedRules(record.rules, alsoKeep);
     const { remove } = planRetention(backups, { ...record, rules }, Math.max(Date.now(), temporalNow()));
-    going = backups.filter(({ backup }) => remove.includes(backup)).toReversed();
+    expired = backups.filter(({ backup }) => remove.includes(backup)).toReversed();
     if (remove.length === 0) return record;
     const still = record.removing.filter((name) => backups.some(({ backup }) => backup === name));
     return { ...record, removing: [...new Set([...still, ...remove])] };
   });
-  for (const { folder } of going) await removeBackup(s3, bucket, folder, signal);
-  return { removed: going.map(({ backup }) => backup) };
+  for (const { folder } of expired) await removeBackup(s3, bucket, folder, signal);
+  return { removed: expired.map(({ backup }) => backup) };
 }

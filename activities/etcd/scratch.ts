@@ -7,91 +7,91 @@ import type { Etcd3 } from 'etcd3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { connectSocket, readingMs } from './state.ts';
 
-/** Where scratch etcds live, and the programs that they are: those of the zone's own image. */
+/** Working directory and binaries for the scratch etcd that proves a backup. The binaries are the zone image's. */
 export interface ScratchSettings {
-  /** Short, since the paths of sockets below it may have 107 characters. */
+  /** Must be short, because Unix socket paths are limited to 107 characters. */
   readonly folder: string;
   readonly etcd: string;
   readonly etcdutl: string;
 }
 
-/** Why etcd's own tools refuse a snapshot: a finding of the proof, not a failure of the activity. */
+/** etcd or etcdutl rejected the snapshot. This is a result of the proof, not a failure of the activity. */
 export class SnapshotRefused extends Error {}
 
 const PREFIX = 'proof-';
-const ENDING_MS = 15_000;
+const EXIT_WAIT_MS = 15_000;
 
 /**
- * Lends a folder of its own, gone afterwards; of a process that was killed the next call removes what is left.
- * Nobody else on the machine can look into it.
+ * Runs `body` with a temporary directory that only this user can access, and deletes it afterwards.
+ * First deletes any directories left behind by killed processes.
  */
 export async function withScratchFolder<T>(
   { folder }: Pick<ScratchSettings, 'folder'>,
-  body: (own: string) => Promise<T>,
+  body: (workDir: string) => Promise<T>,
 ): Promise<T> {
   await mkdir(folder, { recursive: true, mode: 0o700 });
   await removeAbandoned(folder);
-  const own = await mkdtemp(join(folder, `${PREFIX}${process.pid}-${await birthOf('self')}-`));
+  const workDir = await mkdtemp(join(folder, `${PREFIX}${process.pid}-${await processStartTime('self')}-`));
   try {
-    return await body(own);
+    return await body(workDir);
   } finally {
-    await rm(own, { recursive: true, force: true });
+    await rm(workDir, { recursive: true, force: true });
   }
 }
 
-/** Folders name the process that made them, and when it was born: its number may be another's by now. */
+/** Directory names contain the creating process's id and start time, because process ids are reused. */
 async function removeAbandoned(folder: string): Promise<void> {
   for (const name of await readdir(folder)) {
-    const [pid, birth] = name.startsWith(PREFIX) ? name.slice(PREFIX.length).split('-') : [];
-    if (pid === undefined || birth === undefined || (await birthOf(pid)) === birth) continue;
+    const [pid, startTime] = name.startsWith(PREFIX) ? name.slice(PREFIX.length).split('-') : [];
+    if (pid === undefined || startTime === undefined || (await processStartTime(pid)) === startTime) continue;
     await killAbandoned(join(folder, name));
     await rm(join(folder, name), { recursive: true, force: true });
   }
 }
 
-/** An etcd is told to die with the process that started it; where that did not arrive, it is found by its folder. */
-async function killAbandoned(own: string): Promise<void> {
-  const pid = Number(await readFile(join(own, 'etcd.pid'), 'utf8').catch(() => '0'));
+/** etcd normally dies with its parent process. If it survived, this finds it by its directory and kills it. */
+async function killAbandoned(workDir: string): Promise<void> {
+  const pid = Number(await readFile(join(workDir, 'etcd.pid'), 'utf8').catch(() => '0'));
   const command = pid > 0 ? await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '') : '';
-  if (command.includes(`${own}/`)) process.kill(pid, 'SIGKILL');
+  if (command.includes(`${workDir}/`)) process.kill(pid, 'SIGKILL');
 }
 
-/** When a process was born, in clock ticks; empty when there is none. */
-async function birthOf(pid: string): Promise<string> {
+/** Returns the start time of a process in clock ticks, or an empty string if there is no such process. */
+async function processStartTime(pid: string): Promise<string> {
   const line = await readFile(`/proc/${pid}/stat`, 'latin1').catch(() => '');
   return line.slice(line.lastIndexOf(')') + 2).split(' ')[19] ?? '';
 }
 
-/** @throws {ZonewrightError} `GateFailed` when the disk has not that much room */
+/** @throws {ZonewrightError} `GateFailed` if the disk has less than `bytes` free */
 export async function requireRoom(folder: string, bytes: number): Promise<void> {
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const { bavail, bsize } = await statfs(folder);
   if (bavail * bsize >= bytes) return;
   throw new ZonewrightError(
     'GateFailed',
-    `Cannot restore into "${folder}": it takes ${bytes} bytes, the disk has ${bavail * bsize}`,
+    `Cannot restore into "${folder}": ${bytes} bytes of disk space are needed, ${bavail * bsize} are free`,
   );
 }
 
 /**
- * Restores a snapshot and starts an etcd on it, which ends with the call.
+ * Restores a snapshot, starts an etcd on it, runs `body`, and stops the etcd.
  *
- * @param own folder of `withScratchFolder`
- * @throws {SnapshotRefused} when etcdutl does not take it or etcd does not start on it
+ * @param workDir directory provided by `withScratchFolder`
+ * @throws {SnapshotRefused} if etcdutl rejects the snapshot or etcd does not start on it
  */
 export async function withRestored<T>(
   tools: ScratchSettings,
-  own: string,
+  workDir: string,
   snapshot: string,
   signal: AbortSignal,
   body: (client: Etcd3) => Promise<T>,
 ): Promise<T> {
-  const mostMs = readingMs((await stat(snapshot)).size);
-  const peer = `unix://${own}/peer.sock`;
-  const member = ['--name=proof', `--data-dir=${own}/data`, `--initial-cluster=proof=${peer}`];
+  const timeoutMs = readingMs((await stat(snapshot)).size);
+  const peer = `unix://${workDir}/peer.sock`;
+  const member = ['--name=proof', `--data-dir=${workDir}/data`, `--initial-cluster=proof=${peer}`];
   const advertised = `--initial-advertise-peer-urls=${peer}`;
   await restore(tools.etcdutl, ['snapshot', 'restore', snapshot, ...member, advertised], signal);
-  const socket = `${own}/client.sock`;
+  const socket = `${workDir}/client.sock`;
   const etcd = new Program(tools.etcd, [
     ...member,
     advertised,
@@ -103,15 +103,15 @@ export async function withRestored<T>(
     '--log-level=error',
   ]);
   try {
-    await writeFile(join(own, 'etcd.pid'), String(etcd.pid));
-    const client = await started(etcd, socket, mostMs, signal);
+    await writeFile(join(workDir, 'etcd.pid'), String(etcd.pid));
+    const client = await connectWhenReady(etcd, socket, timeoutMs, signal);
     try {
       const found = await body(client);
-      // One that was told to end stops answering before it has.
+      // An etcd that was sent a signal stops responding before it exits, so wait for the exit before checking.
       await client
         .get('/')
         .exec()
-        .catch(() => Promise.race([etcd.ended, sleep(ENDING_MS, 0, { ref: false })]));
+        .catch(() => Promise.race([etcd.ended, sleep(EXIT_WAIT_MS, 0, { ref: false })]));
       etcd.mustBeUndisturbed();
       return found;
     } finally {
@@ -131,26 +131,33 @@ async function restore(etcdutl: string, args: readonly string[], signal: AbortSi
     signal.throwIfAborted();
     if (code === 0) return;
     program.mustBeUndisturbed();
-    const words = program.lastWords();
-    if (/no space left/i.test(words)) throw new ZonewrightError('GateFailed', `Cannot restore: ${words}`);
-    throw new SnapshotRefused(`etcdutl refuses it: ${words}`);
+    const errorLine = program.lastWords();
+    if (/no space left/i.test(errorLine))
+      throw new ZonewrightError('GateFailed', `Cannot restore: ${errorLine}`);
+    throw new SnapshotRefused(`etcdutl rejected the snapshot: ${errorLine}`);
   } finally {
     signal.removeEventListener('abort', stop);
   }
 }
 
-async function started(etcd: Program, socket: string, mostMs: number, signal: AbortSignal): Promise<Etcd3> {
-  const deadline = Date.now() + mostMs;
+async function connectWhenReady(
+  etcd: Program,
+  socket: string,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<Etcd3> {
+  const deadline = Date.now() + timeoutMs;
   let problem = '';
   while (Date.now() < deadline) {
     signal.throwIfAborted();
     etcd.mustBeUndisturbed();
-    if (etcd.hasEnded) throw new SnapshotRefused(`etcd does not start on it: ${etcd.lastWords()}`);
-    // A client that has failed thrice waits five seconds: each look has one of its own.
+    if (etcd.hasEnded)
+      throw new SnapshotRefused(`etcd failed to start from the snapshot: ${etcd.lastWords()}`);
+    // Use a new client for each try: after three failures, a client backs off for five seconds.
     const client = connectSocket(socket);
     try {
       await client.maintenance.status();
-      // Answered only once there is a leader.
+      // This read only succeeds once a leader is elected.
       await client.get('/').exec();
       return client;
     } catch (error) {
@@ -159,18 +166,20 @@ async function started(etcd: Program, socket: string, mostMs: number, signal: Ab
       await sleep(100, undefined, { signal });
     }
   }
-  throw new SnapshotRefused(`etcd does not answer on it within ${Math.round(mostMs / 1000)} s: ${problem}`);
+  throw new SnapshotRefused(
+    `the restored etcd did not respond within ${Math.round(timeoutMs / 1000)} s: ${problem}`,
+  );
 }
 
-/** Of a machine that shuts down or is out of memory, or of a person. */
-const FROM_OUTSIDE = ['SIGTERM', 'SIGKILL', 'SIGINT', 'SIGHUP'];
+/** Signals with an external cause: a shutdown, the OOM killer or a user. */
+const EXTERNAL_SIGNALS = ['SIGTERM', 'SIGKILL', 'SIGINT', 'SIGHUP'];
 
-/** A program that dies with this process, and of whose output the end is kept. */
+/** A child process that is killed when this process exits. Keeps the tail of its output. */
 class Program {
   readonly #child: ChildProcess;
   readonly #path: string;
   #output = '';
-  /** Exit code; 1 when it was ended by a signal. */
+  /** Resolves to the exit code, or to 1 if the process was killed by a signal. */
   readonly ended: Promise<number>;
 
   constructor(path: string, args: readonly string[]) {
@@ -192,22 +201,22 @@ class Program {
     return this.#child.exitCode !== null || this.#child.signalCode !== null;
   }
 
-  /** @throws {ZonewrightError} `CloudUnavailable` where it has ended for no fault of what it was given */
+  /** @throws {ZonewrightError} `CloudUnavailable` if the binary cannot run or the process was killed from outside */
   mustBeUndisturbed(): void {
     const { signalCode, exitCode } = this.#child;
     const isMissing = exitCode === 126 || exitCode === 127;
-    if (!isMissing && !FROM_OUTSIDE.includes(signalCode ?? '')) return;
-    const why = isMissing ? this.lastWords() : `it was ended by ${signalCode}`;
+    if (!isMissing && !EXTERNAL_SIGNALS.includes(signalCode ?? '')) return;
+    const why = isMissing ? this.lastWords() : `it was killed by ${signalCode}`;
     throw new ZonewrightError('CloudUnavailable', `Cannot run "${this.#path}": ${why}`);
   }
 
-  /** The last line that says anything. */
+  /** Returns the last error line of the output, or else the last non-empty line. */
   lastWords(): string {
     const lines = this.#output.split('\n').map((line) => line.trim());
-    const telling = lines.findLast((line) =>
+    const errorLine = lines.findLast((line) =>
       /^(Error|panic|fatal)|"level":"(fatal|panic|error)"/i.test(line),
     );
-    return (telling ?? lines.findLast((line) => line !== '') ?? 'it said nothing').slice(0, 500);
+    return (errorLine ?? lines.findLast((line) => line !== '') ?? 'no output').slice(0, 500);
   }
 
   async kill(): Promise<void> {

@@ -16,7 +16,7 @@ import { hashAt, keysAt } from './state.ts';
 
 const NONCE_KEY = '/zonewright/backup';
 const DELAY_MS = 2_000;
-/** A member that sends nothing for this long while somebody waits for it has hung. */
+/** A member that sends no data for this long, while the reader is waiting, is considered hung. */
 const STALL_MS = 60_000;
 
 /** A member that a snapshot can be taken from. */
@@ -25,16 +25,16 @@ export interface SourceMember {
   readonly client: Etcd3;
   readonly endpoint: string;
   readonly source: SnapshotRecord['source'];
-  /** Bytes of its database, which is what a snapshot of it has. */
+  /** Size of the member's database, which is also the size of its snapshot. */
   readonly dbBytes: number;
 }
 
-/** What a snapshot must hold to be of now. */
+/** What a snapshot must contain to be up to date. */
 export type Mark = Pick<SnapshotRecord, 'nonce' | 'revision' | 'alarms'>;
 
 /**
- * Writes something that no snapshot before can hold. An etcd that has an alarm takes no writes and is read all the same:
- * there its latest revision must do.
+ * Writes a nonce that no earlier snapshot can contain. An etcd with an active alarm is read-only;
+ * in that case its current revision serves as the marker.
  */
 export const markNow = (access: EtcdAccess): Promise<Mark> =>
   lendEtcd(
@@ -53,24 +53,26 @@ export const markNow = (access: EtcdAccess): Promise<Mark> =>
   );
 
 /**
- * Lends a member whose revision has reached the mark's: one that is not said to be corrupt, and a follower, where there
- * is one, since the leader has more to do.
+ * Runs `body` with a member that has reached the marker's revision. Prefers members without a CORRUPT alarm,
+ * then followers, because the leader is busier.
  *
- * @throws {NotYet} saying what is wrong with each, when there is none
+ * @throws {NotYet} if no member qualifies, with the reason for each
  */
 export async function withMember<T>(
   access: EtcdAccess,
   { revision, alarms }: Mark,
   body: (member: SourceMember) => Promise<T>,
 ): Promise<T> {
-  const looked = await Promise.all(access.endpoints.map((endpoint) => look(access, endpoint, revision)));
+  const candidates = await Promise.all(
+    access.endpoints.map((endpoint) => inspect(access, endpoint, revision)),
+  );
   const isCorrupt = ({ source }: SourceMember) => alarms.includes(`CORRUPT on member ${source.memberId}`);
   const rank = (one: SourceMember & Leading) => 2 * Number(isCorrupt(one)) + Number(one.leads);
-  const fit = looked.filter((one) => 'client' in one).toSorted((a, b) => rank(a) - rank(b));
+  const fit = candidates.filter((one) => 'client' in one).toSorted((a, b) => rank(a) - rank(b));
   try {
     const [member] = fit;
     if (member) return await body(member);
-    const why = looked.map((one) => ('because' in one ? `${one.endpoint}: ${one.because}` : ''));
+    const why = candidates.map((one) => ('because' in one ? `${one.endpoint}: ${one.because}` : ''));
     throw new NotYet(`waiting for an etcd member: ${why.join('; ')}`, DELAY_MS);
   } finally {
     for (const { client } of fit) client.close();
@@ -80,22 +82,22 @@ export async function withMember<T>(
 interface Leading {
   readonly leads: boolean;
 }
-type Looked = (SourceMember & Leading) | { readonly endpoint: string; readonly because: string };
+type Candidate = (SourceMember & Leading) | { readonly endpoint: string; readonly because: string };
 
-async function look(access: EtcdAccess, endpoint: string, revision: string): Promise<Looked> {
-  const said = await dialMember(access, endpoint);
-  if (said === undefined) return { endpoint, because: 'it does not answer' };
-  if (said.isLearner) return { endpoint, because: 'it is a learner' };
-  if (said.leader === undefined) return { endpoint, because: 'it has no leader' };
+async function inspect(access: EtcdAccess, endpoint: string, revision: string): Promise<Candidate> {
+  const status = await dialMember(access, endpoint);
+  if (status === undefined) return { endpoint, because: 'it does not respond' };
+  if (status.isLearner) return { endpoint, because: 'it is a learner' };
+  if (status.leader === undefined) return { endpoint, because: 'it has no leader' };
   const client = connectEtcd(access, [endpoint]);
   try {
     const { header, dbSize, version } = await client.maintenance.status();
     if (BigInt(header.revision) < BigInt(revision))
-      throw new Error(`it is at revision ${header.revision}, before ${revision}`);
+      throw new Error(`it is at revision ${header.revision}, expected at least ${revision}`);
     const { members } = await client.cluster.memberList({});
-    const member = members.find(({ ID }) => ID === said.id)?.name ?? '';
-    const source = { member, memberId: said.id, clusterId: header.cluster_id, version };
-    return { access, client, endpoint, source, dbBytes: Number(dbSize), leads: said.leader === said.id };
+    const member = members.find(({ ID }) => ID === status.id)?.name ?? '';
+    const source = { member, memberId: status.id, clusterId: header.cluster_id, version };
+    return { access, client, endpoint, source, dbBytes: Number(dbSize), leads: status.leader === status.id };
   } catch (error) {
     client.close();
     return { endpoint, because: (error as Error).message };
@@ -103,10 +105,10 @@ async function look(access: EtcdAccess, endpoint: string, revision: string): Pro
 }
 
 /**
- * What is true of a member whose snapshot has begun, and hence of the snapshot: whatever is compacted later is in it, and
- * what was compacted before can be compacted in a copy as well.
+ * Reads the key count and hash at `revision` from a member that has started streaming its snapshot. They also hold
+ * for the snapshot: it contains whatever is compacted later, and earlier compactions can be repeated on a copy.
  *
- * @throws {NotYet} when the revision was compacted: another snapshot has a later one
+ * @throws {NotYet} if the revision has been compacted; the next attempt uses a later one
  */
 export async function stateAt(
   { client, endpoint }: SourceMember,
@@ -122,15 +124,15 @@ export async function stateAt(
 }
 
 /**
- * The bytes of a snapshot, as fast as they are taken; etcd's own trailer is the end of them. Each piece is valid until the
- * next is asked for.
+ * Streams a snapshot with backpressure, including etcd's checksum trailer.
+ * Each chunk is only valid until the next one is requested.
  */
 export async function* snapshotBytes(
   { access, endpoint }: Pick<SourceMember, 'access' | 'endpoint'>,
   signal: AbortSignal,
 ): AsyncGenerator<Buffer, void> {
   const stalled = new AbortController();
-  // Armed only while the member has to speak: whoever takes the bytes may take their time.
+  // The timer only runs while waiting for the member, so a slow consumer does not trigger it.
   const watch = () =>
     setTimeout(() => stalled.abort(new Error(`it sent nothing for ${STALL_MS / 1000} s`)), STALL_MS);
   let timer = watch();
@@ -153,19 +155,19 @@ export async function* snapshotBytes(
 }
 
 /*
- * etcd's Snapshot call over plain HTTP/2. Some gigabytes arrive in messages of 32 KiB, and a client that makes objects of
- * all that is in a message, or memory for each, takes three times the processor for them.
+ * The rest of this file implements etcd's Snapshot RPC over plain HTTP/2. Gigabytes arrive in 32 KiB messages, and a
+ * gRPC client that decodes each message into new objects and buffers uses three times as much CPU.
  */
 
-/** What may be on its way: a member of the same network is never waited for with less. */
+/** HTTP/2 flow-control window. Large enough not to stall a member on the same network. */
 const WINDOW_BYTES = 1024 * 1024;
-/** One byte that says whether it is compressed, four that say how long the message is. */
+/** gRPC message prefix: one byte for the compression flag, four for the length. */
 const PREFIX_BYTES = 5;
 
 /**
- * Bytes of a snapshot of one member, in pieces whose memory is used again: each is valid until the next is asked for.
+ * Streams a snapshot from one member. The buffer is reused, so each chunk is only valid until the next is requested.
  *
- * @throws {Error} what the member says, or the signal's reason
+ * @throws {Error} the member's error, or the signal's abort reason
  */
 export async function* readSnapshot(
   { caFile, certFile, keyFile }: EtcdAccess,
@@ -176,7 +178,7 @@ export async function* readSnapshot(
     ca: readFileSync(caFile),
     cert: readFileSync(certFile),
     key: readFileSync(keyFile),
-    // Members' certificates bear this name beside their addresses.
+    // Member certificates contain this name in addition to their IP addresses.
     servername: 'localhost',
     settings: { initialWindowSize: WINDOW_BYTES },
   });
@@ -198,7 +200,7 @@ export async function* readSnapshot(
     const problem = await status;
     if (problem !== '') throw new Error(problem);
   } catch (error) {
-    // "Premature close" is how a stream says it that was cut off.
+    // Node reports an interrupted stream as "Premature close".
     if ((error as NodeJS.ErrnoException).code !== 'ERR_STREAM_PREMATURE_CLOSE') throw error;
     throw new Error(CUT_OFF, { cause: error });
   } finally {
@@ -207,39 +209,39 @@ export async function* readSnapshot(
   }
 }
 
-const CUT_OFF = 'the connection ended before the snapshot did';
+const CUT_OFF = 'the connection closed before the snapshot was complete';
 
-/** How the call ended, in words; empty when it is done. */
+/** Resolves to the call's error message, or to an empty string on success. */
 async function statusOf(call: ClientHttp2Stream): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>();
-  const look = (headers: Readonly<Record<string, unknown>>) => {
+  const inspect = (headers: Readonly<Record<string, unknown>>) => {
     const { 'grpc-status': status, 'grpc-message': message = '' } = headers;
     if (status !== undefined) resolve(status === '0' ? '' : decodeURIComponent(String(message)));
   };
-  // What is refused at once has no trailers.
-  call.on('response', look);
-  call.on('trailers', look);
+  // A call that is rejected immediately has its status in the response headers, and no trailers.
+  call.on('response', inspect);
+  call.on('trailers', inspect);
   call.once('close', () => resolve(CUT_OFF));
   return promise;
 }
 
-/** The messages of a call, one after the other in the same memory. */
+/** Splits the stream into gRPC messages, reusing one buffer. */
 async function* messagesOf(call: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
-  let memory = Buffer.allocUnsafe(64 * 1024);
+  let buffer = Buffer.allocUnsafe(64 * 1024);
   let filled = 0;
   let length = PREFIX_BYTES;
   for await (const chunk of call) {
     for (let from = 0; from < chunk.length;) {
-      const taken = chunk.copy(memory, filled, from, from + length - filled);
+      const taken = chunk.copy(buffer, filled, from, from + length - filled);
       from += taken;
       filled += taken;
       if (filled < length) continue;
       if (length === PREFIX_BYTES) {
-        length += memory.readUInt32BE(1);
-        if (length > memory.length) memory = Buffer.concat([memory], length);
+        length += buffer.readUInt32BE(1);
+        if (length > buffer.length) buffer = Buffer.concat([buffer], length);
       }
       if (filled < length) continue;
-      yield memory.subarray(PREFIX_BYTES, length);
+      yield buffer.subarray(PREFIX_BYTES, length);
       [filled, length] = [0, PREFIX_BYTES];
     }
   }
@@ -247,10 +249,10 @@ async function* messagesOf(call: AsyncIterable<Buffer>): AsyncGenerator<Buffer, 
 
 const BLOB_FIELD = 3;
 
-/** The field of a `SnapshotResponse` that holds bytes of the snapshot. */
+/** Extracts the `blob` field from a protobuf-encoded `SnapshotResponse`. */
 function blobOf(message: Buffer): Buffer {
   let at = 0;
-  const number = (): number => {
+  const readVarint = (): number => {
     let value = 0;
     for (let place = 1; ; place *= 128) {
       const byte = message[at++] ?? 0;
@@ -259,9 +261,9 @@ function blobOf(message: Buffer): Buffer {
     }
   };
   while (at < message.length) {
-    const tag = number();
-    const value = number();
-    // Beside numbers there are only fields that begin with their length.
+    const tag = readVarint();
+    const value = readVarint();
+    // Wire type 0 is a varint. All other fields of this message are length-delimited.
     if ((tag & 7) === 0) continue;
     if (tag >> 3 === BLOB_FIELD) return message.subarray(at, at + value);
     at += value;

@@ -1,4 +1,4 @@
-/** Snapshots in the zone store, and their records. */
+/** Reads etcd snapshots and their records from the zone store. */
 import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
@@ -10,7 +10,7 @@ import { cloudErrorCode, orAbsent } from '../cloud/aws/errors.ts';
 import { readObject, type ObjectName } from '../cloud/store/objects.ts';
 import { amount, sayOften } from './progress.ts';
 
-/** Nothing where there is no such record. */
+/** Returns `undefined` if the record does not exist. */
 export async function readRecord(
   s3: S3Client,
   name: ObjectName,
@@ -26,7 +26,7 @@ interface Fetch {
   readonly file: string;
 }
 
-/** Writes the version to a file as it arrives, hashing; nothing where S3 has no such version. */
+/** Downloads the recorded version to a file and returns its hash and size, or `undefined` if it does not exist. */
 export async function fetchVersion(s3: S3Client, { bucket, record, file }: Fetch, signal: AbortSignal) {
   const { key: Key, versionId } = record;
   const version = versionId === 'null' ? {} : { VersionId: versionId };
@@ -36,7 +36,7 @@ export async function fetchVersion(s3: S3Client, { bucket, record, file }: Fetch
   if (answer === undefined) return undefined;
   const hash = createHash('sha256');
   let bytes = 0;
-  const onBytes = sayOften((so) => `${amount(so)} of ${amount(record.bytes)} fetched`);
+  const onBytes = sayOften((done) => `${amount(done)} of ${amount(record.bytes)} downloaded`);
   const counted = async function* (source: AsyncIterable<Uint8Array>) {
     for await (const chunk of source) {
       hash.update(chunk);
@@ -50,8 +50,8 @@ export async function fetchVersion(s3: S3Client, { bucket, record, file }: Fetch
 }
 
 /**
- * Whoever may not list a bucket is told 403 of what is not there, and of what it may not read. Where it may read the
- * backup's claim, which is written first, the former is meant.
+ * Without permission to list the bucket, S3 returns 403 both for missing and for forbidden objects.
+ * If the backup's claim, which is written first, is readable, the object is treated as missing.
  */
 async function orUnlisted<T>(
   s3: S3Client,
@@ -70,7 +70,7 @@ async function orUnlisted<T>(
   }
 }
 
-/** S3 calls a version that never was an invalid argument. */
+/** S3 reports a version id that never existed as `InvalidArgument`. */
 async function orNoVersion<T>(call: Promise<T>): Promise<T | undefined> {
   try {
     return await orAbsent(call);

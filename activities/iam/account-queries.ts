@@ -4,11 +4,12 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { given } from '../cloud/aws/tags.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-/** Of activities that need to be told nothing. */
+/** Input type of activities that take no arguments. */
 export type NoInput = Readonly<Record<string, never>>;
 
 export const accountQueries = ({ sts }: Pick<Clients, 'sts'>) => ({
-  'account.identity': asActivity('find out whose credentials these are', async (_input: NoInput) => {
+  /** Returns the account id and ARN of the Temporal worker's AWS credentials. */
+  'account.identity': asActivity('get the AWS caller identity', async (_input: NoInput) => {
     const abortSignal = Context.current().cancellationSignal;
     const answer = await sts.send(new GetCallerIdentityCommand({}), { abortSignal });
     return { accountId: given(answer.Account, 'Account'), arn: given(answer.Arn, 'Arn') };

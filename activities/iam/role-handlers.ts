@@ -29,11 +29,11 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'role'>;
 
-/** Path of the roles and profiles that zonewright makes: sweeps list it, policies can name it. */
+/** IAM path of the roles and instance profiles that zonewright creates. Sweeps list it and policies refer to it. */
 export const IAM_PATH = '/zonewright/';
 const POLICY_NAME = 'zonewright';
 
-const trustIn = (region: string) => ({
+const trustPolicy = (region: string) => ({
   Version: '2012-10-17',
   Statement: [{ Effect: 'Allow', Principal: { Service: ec2Principal(region) }, Action: 'sts:AssumeRole' }],
 });
@@ -41,32 +41,32 @@ const trustIn = (region: string) => ({
 const policyOf = (plan: Plan) => ({ Version: '2012-10-17', Statement: plan.statements });
 
 export interface RoleSettings {
-  /** ARN of the policy that says the most that any role may, where workers may make no role without it. */
+  /** ARN of the permissions boundary for new roles. Needed if the workers may only create roles that have one. */
   readonly permissionsBoundary?: string | undefined;
 }
 
-/** Its policy is put by `complete`; a role with another policy is not ours. */
+/** Handler for IAM roles. `complete` adds the inline policy. A role with a different policy is not adopted. */
 export function roleHandler(
   { iam }: Pick<Clients, 'iam'>,
   { permissionsBoundary: PermissionsBoundary }: RoleSettings = {},
 ): ResourceHandler<Plan, RefOf<'role'>> {
-  const roleNow = async (RoleName: string, signal: AbortSignal): Promise<Role | undefined> =>
+  const getRole = async (RoleName: string, signal: AbortSignal): Promise<Role | undefined> =>
     (await orAbsent(iam.send(new GetRoleCommand({ RoleName }), { abortSignal: signal })))?.Role;
-  const policyNow = async (RoleName: string, signal: AbortSignal): Promise<unknown> => {
+  const getPolicy = async (RoleName: string, signal: AbortSignal): Promise<unknown> => {
     const command = new GetRolePolicyCommand({ RoleName, PolicyName: POLICY_NAME });
     const answer = await orAbsent(iam.send(command, { abortSignal: signal }));
-    return answer && document(answer.PolicyDocument);
+    return answer && parseDocument(answer.PolicyDocument);
   };
   return {
     async describe(plan, { owner, signal }) {
-      const role = await roleNow(plan.roleName, signal);
+      const role = await getRole(plan.roleName, signal);
       if (!role) return [];
-      const policy = await policyNow(plan.roleName, signal);
-      const trust = trustIn(await iam.config.region());
+      const policy = await getPolicy(plan.roleName, signal);
+      const trust = trustPolicy(await iam.config.region());
       const planned = plain(policyOf(plan));
-      const found = foundByTags(owner, role.Tags, refOf(role), {
+      const found = foundByTags(owner, role.Tags, roleRefOf(role), {
         path: [role.Path, IAM_PATH],
-        'trust policy': [isDeepStrictEqual(document(role.AssumeRolePolicyDocument), trust), true],
+        'trust policy': [isDeepStrictEqual(parseDocument(role.AssumeRolePolicyDocument), trust), true],
         policy: policy === undefined || isDeepStrictEqual(policy, planned) ? [1, 1] : [policy, planned],
       });
       return [
@@ -78,16 +78,16 @@ export function roleHandler(
       const command = new CreateRoleCommand({
         RoleName: plan.roleName,
         Path: IAM_PATH,
-        AssumeRolePolicyDocument: JSON.stringify(trustIn(await iam.config.region())),
+        AssumeRolePolicyDocument: JSON.stringify(trustPolicy(await iam.config.region())),
         PermissionsBoundary,
         Tags: tagList(tags),
       });
       const { Role } = await iam.send(command, { abortSignal: signal });
-      return refOf(given(Role, 'Role'));
+      return roleRefOf(given(Role, 'Role'));
     },
 
     async complete(ref, plan, { signal }) {
-      // IAM takes no policy without statements.
+      // IAM rejects a policy without statements.
       if (plan.statements.length === 0) return ref;
       const command = new PutRolePolicyCommand({
         RoleName: plan.roleName,
@@ -99,10 +99,10 @@ export function roleHandler(
     },
 
     async remove({ roleName: RoleName }, _plan, { signal }) {
-      const look = () => roleNow(RoleName, signal);
+      const reread = () => getRole(RoleName, signal);
       const policy = new DeleteRolePolicyCommand({ RoleName, PolicyName: POLICY_NAME });
-      await unlessNowhere(iam.send(policy, { abortSignal: signal }), look);
-      await unlessNowhere(iam.send(new DeleteRoleCommand({ RoleName }), { abortSignal: signal }), look);
+      await unlessNowhere(iam.send(policy, { abortSignal: signal }), reread);
+      await unlessNowhere(iam.send(new DeleteRoleCommand({ RoleName }), { abortSignal: signal }), reread);
     },
 
     async leftovers(scope, { signal }) {
@@ -122,26 +122,26 @@ export function roleHandler(
       );
       return tagged
         .filter(({ tags }) => inScope(scope, tags))
-        .map(({ role, tags }) => leftoverOf(refOf(role), tags));
+        .map(({ role, tags }) => leftoverOf(roleRefOf(role), tags));
     },
   };
 }
 
-/** IAM answers documents as URL-encoded JSON. */
-const document = (encoded: string | undefined): unknown => {
+/** IAM returns policy documents as URL-encoded JSON. */
+const parseDocument = (encoded: string | undefined): unknown => {
   const text = given(encoded, 'PolicyDocument');
   return JSON.parse(text.trimStart().startsWith('{') ? text : decodeURIComponent(text));
 };
 
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
-const refOf = (role: Role) => ({
+const roleRefOf = (role: Role) => ({
   id: given(role.RoleId, 'RoleId'),
   arn: given(role.Arn, 'Arn'),
   roleName: given(role.RoleName, 'RoleName'),
 });
 
-/** Its role is added by `complete`; a profile that holds another is not ours. */
+/** Handler for instance profiles. `complete` adds the role. A profile with a different role is not adopted. */
 export function instanceProfileHandler({
   iam,
 }: Pick<Clients, 'iam'>): ResourceHandler<PlanOf<'instance-profile'>, RefOf<'instance-profile'>> {
@@ -154,7 +154,7 @@ export function instanceProfileHandler({
       const profile = await get(plan.profileName, signal);
       if (!profile) return [];
       const role = profile.Roles?.[0]?.RoleName;
-      const found = foundByTags(owner, profile.Tags, refOfInInstanceProfile(profile), {
+      const found = foundByTags(owner, profile.Tags, profileRefOf(profile), {
         path: [profile.Path, IAM_PATH],
         role: [role ?? plan.roleName, plan.roleName],
       });
@@ -168,7 +168,7 @@ export function instanceProfileHandler({
         Tags: tagList(tags),
       });
       const { InstanceProfile } = await iam.send(command, { abortSignal: signal });
-      return refOfInInstanceProfile(given(InstanceProfile, 'InstanceProfile'));
+      return profileRefOf(given(InstanceProfile, 'InstanceProfile'));
     },
 
     async complete(ref, plan, { signal }) {
@@ -211,12 +211,12 @@ export function instanceProfileHandler({
       );
       return tagged
         .filter(({ tags }) => inScope(scope, tags))
-        .map(({ profile, tags }) => leftoverOf(refOfInInstanceProfile(profile), tags));
+        .map(({ profile, tags }) => leftoverOf(profileRefOf(profile), tags));
     },
   };
 }
 
-const refOfInInstanceProfile = (profile: InstanceProfile) => ({
+const profileRefOf = (profile: InstanceProfile) => ({
   id: given(profile.InstanceProfileId, 'InstanceProfileId'),
   arn: given(profile.Arn, 'Arn'),
   profileName: given(profile.InstanceProfileName, 'InstanceProfileName'),

@@ -11,17 +11,20 @@ import { asActivity } from '../runtime/failures.ts';
 
 export interface BakeSaid {
   readonly bucket: string;
-  /** Key of what the builder, or the machine of the boot test, left before it powered off. */
+  /** Key of the result that the builder or boot-test instance uploaded before it powered off. */
   readonly key: string;
-  /** Whose console is kept when it failed, and where. */
+  /** On failure, this instance's console output is saved under `consoleKey`. */
   readonly instanceId: string;
   readonly consoleKey: string;
 }
 
 export const bakeMutations = (clients: Pick<Clients, 'ec2' | 's3'>) => ({
-  /** What a machine that has powered itself off says of its work. One that says no, or nothing, has failed. */
-  'bake.result': asActivity('read the result', async (said: BakeSaid): Promise<BootTestResult> => {
-    const { bucket, key, instanceId, consoleKey } = said;
+  /**
+   * Reads the result of a builder or boot-test instance that has powered off. If the result is negative or missing,
+   * saves the console output and fails with `MachineFailed`.
+   */
+  'bake.result': asActivity('read the bake result', async (input: BakeSaid): Promise<BootTestResult> => {
+    const { bucket, key, instanceId, consoleKey } = input;
     const signal = Context.current().cancellationSignal;
     const object = await readObject(clients.s3, { bucket, key }, signal);
     const result = object && readStored(bootTestResultSchema, object.text, `result "${key}"`);
@@ -43,13 +46,13 @@ function failureText(instanceId: string, result: BootTestResult | undefined, con
   return [`Instance "${instanceId}" failed: ${because}`, tailOf(lastLines.join('\n'))].join('\n').trimEnd();
 }
 
-/** Bytes of a console's end that fit into a failure's message. */
+/** Maximum number of bytes of console output to include in an error message. */
 const TAIL_BYTES = 2_048;
 
 /**
- * Writes an instance's console output to the store, since EC2 forgets it soon after the instance is gone.
+ * Saves an instance's console output to the zone store, because EC2 discards it soon after termination.
  *
- * @returns its end
+ * @returns the tail of the output
  */
 export async function keepConsole(
   { ec2, s3 }: Pick<Clients, 'ec2' | 's3'>,
@@ -57,15 +60,15 @@ export async function keepConsole(
   store: ObjectName,
   signal: AbortSignal,
 ): Promise<string> {
-  const ask = (Latest: boolean) =>
+  const getOutput = (Latest: boolean) =>
     ec2.send(new GetConsoleOutputCommand({ InstanceId: instanceId, ...(Latest ? { Latest } : {}) }), {
       abortSignal: signal,
     });
   const answer = await orAbsent(
-    // Only newer instance types can show what was printed a moment ago.
-    ask(true).catch((error: unknown) => {
+    // Only newer instance types support fetching the latest output.
+    getOutput(true).catch((error: unknown) => {
       if (cloudErrorCode(error) !== 'UnsupportedOperation') throw error;
-      return ask(false);
+      return getOutput(false);
     }),
   );
   const text = Buffer.from(answer?.Output ?? '', 'base64').toString('utf8');
@@ -73,7 +76,7 @@ export async function keepConsole(
   return tailOf(text);
 }
 
-/** The last whole lines of a text. */
+/** Returns the last complete lines of `text` that fit into `bytes`. */
 function tailOf(text: string, bytes = TAIL_BYTES): string {
   const end = Buffer.from(text.trimEnd());
   if (end.length <= bytes) return end.toString('utf8');

@@ -37,12 +37,12 @@ import type { ResourceHandler, HandlerContext } from '../runtime/handler-types.t
 type Plan = PlanOf<'image'>;
 type Ref = RefOf<'image'>;
 
-/** Tag of image and snapshots: which instance they were made of. */
+/** Tag on an image and its snapshots that names the source instance. */
 const SOURCE_TAG = `${TAG_PREFIX}source-instance`;
 
 /**
- * The name of an image is unique, so an image of that name with other tags is found, too. Its snapshots bear the same
- * tags and outlive a deregistration, so they are looked for by themselves.
+ * Handler for AMIs. Image names are unique, so an image is also found by name if its tags differ.
+ * Its snapshots have the same tags and survive deregistration, so they are searched for separately.
  */
 export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal }) {
@@ -76,10 +76,10 @@ export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
     return { id: given(ImageId, 'ImageId'), snapshotIds: [], imageName: plan.imageName };
   },
 
-  /** EC2 names snapshots some time later, so every attempt answers without them. */
+  /** EC2 reports snapshot ids only later, so they are omitted to make every attempt return the same ref. */
   complete: (ref) => Promise.resolve({ ...ref, snapshotIds: [] }),
 
-  /** The snapshots only after the image: until then it uses them. */
+  /** Deregisters the image first, because its snapshots cannot be deleted while it uses them. */
   async remove(ref, _plan, { signal }) {
     const isImage = ref.id.startsWith('ami-');
     const [image] = isImage ? await imagesOf(ec2, { ImageIds: [ref.id] }, signal) : [];
@@ -113,7 +113,7 @@ export const imageHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
         { details: { id: ref.id, code: image.StateReason?.Code } },
       );
     }
-    return `image "${ref.id}" is ${image?.State ?? 'not seen yet'}`;
+    return `image "${ref.id}" is ${image?.State ?? 'not visible yet'}`;
   },
 });
 
@@ -135,7 +135,7 @@ async function snapshotsOf(ec2: EC2Client, Filters: Filter[], signal: AbortSigna
   return everything(pages, (page) => page.Snapshots);
 }
 
-/** Snapshots whose image is gone. Those of an image still pending belong to it, though it does not list them yet. */
+/** Returns the snapshots whose image is gone. Returns none while an image is pending, as it lists no snapshots yet. */
 function orphansAmong(snapshots: readonly Snapshot[], images: readonly Image[]): Ref[] {
   if (images.some(({ State }) => State === 'pending')) return [];
   const used = new Set(images.flatMap((image) => refOf(image).snapshotIds));
@@ -151,7 +151,7 @@ const refOf = (image: Image): Ref => ({
   imageName: image.Name ?? '',
 });
 
-/** An image has one tag of a key, so the image is the natural name. */
+/** Handler for the tag that marks an image as verified. An image has only one such tag, so its id identifies it. */
 export const imageVerificationHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'image-verification'>, RefOf<'image-verification'>> => ({
@@ -164,7 +164,7 @@ export const imageVerificationHandler = ({
     return [{ ref: { id: plan.imageId }, owned: mismatch.length === 0, attempt: 0, mismatch }];
   },
 
-  /** CreateImage cannot ask for IMDSv2, and EC2 takes no attribute of an image that is still pending. */
+  /** Also requires IMDSv2: CreateImage has no option for it, and a pending image's attributes cannot be changed. */
   async create(plan, { signal }) {
     if (plan.imdsV2Only) {
       const ImdsSupport = { Value: 'v2.0' };
@@ -177,7 +177,7 @@ export const imageVerificationHandler = ({
     return { id: plan.imageId };
   },
 
-  /** With its value, so that a digest that somebody wrote since then stays. */
+  /** Deletes the tag only if it has the planned value, so a digest written since then is preserved. */
   async remove(ref, plan, { signal }) {
     const Tags = [{ Key: VERIFIED_TAG, ...(plan ? { Value: plan.digest } : {}) }];
     const command = new DeleteTagsCommand({ Resources: [ref.id], Tags });

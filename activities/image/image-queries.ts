@@ -7,8 +7,8 @@ import { given } from '../cloud/aws/tags.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export const imageQueries = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
-  /** The newest image of this account that was verified with this digest, `undefined` when there is none. */
-  'image.find': asActivity('look for a verified image', async ({ digest }: { readonly digest: string }) => {
+  /** Returns the account's newest image that was verified with this digest, or `undefined` if there is none. */
+  'image.find': asActivity('find a verified image', async ({ digest }: { readonly digest: string }) => {
     const wanted = {
       Owners: ['self'],
       Filters: [

@@ -16,33 +16,35 @@ import { asActivity } from '../runtime/failures.ts';
 import { beat } from '../runtime/heartbeat.ts';
 import { formerTimes } from './temporal-namespace.ts';
 
-/** How soon those in line look again, in polls of the cloud: 20 s at the usual pace, more when it takes long. */
-const LINE_LOOK_POLLS = 10;
+/** How often a queued operation checks again, in poll intervals: 20 s by default, backing off on long waits. */
+const QUEUE_CHECK_POLLS = 10;
 
-/** What operations tell the keeper of a zone. */
+/** Activities that an operation uses to talk to its zone's lock manager. */
 export const admissionMutations = (
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   { pollMs, bucket }: { readonly pollMs: number; readonly bucket: string },
 ) => ({
-  /** Asks for admission, and asks again whenever the keeper has forgotten; it ends by being cancelled. */
-  'keeper.ask': asActivity('ask for admission', async (request: AdmissionRequest): Promise<never> => {
-    await mustBeOfNow({ s3 }, temporal, bucket, request);
-    const standing = Context.current().info.attempt === 1 ? undefined : await standingOf(temporal, request);
-    if (standing?.inLine === true) await tellChange(temporal, request, standing);
-    else await tellKeeper(temporal, request.zone, KEEPER_MESSAGES.ask, request);
-    throw new NotYet(`waiting for admission to zone "${request.zone}"`, LINE_LOOK_POLLS * pollMs);
+  /** Requests the zone lock, and requests it again if the lock manager loses the request. Runs until cancelled. */
+  'keeper.ask': asActivity('request the zone lock', async (request: AdmissionRequest): Promise<never> => {
+    await rejectStaleOperation({ s3 }, temporal, bucket, request);
+    const requestStatus =
+      Context.current().info.attempt === 1 ? undefined : await queryRequestStatus(temporal, request);
+    if (requestStatus?.inLine === true) await notifyHolderChange(temporal, request, requestStatus);
+    else await signalLockManager(temporal, request.zone, KEEPER_MESSAGES.ask, request);
+    throw new NotYet(`waiting for the lock on zone "${request.zone}"`, QUEUE_CHECK_POLLS * pollMs);
   }),
 
+  /** Tells the lock manager that the operation is about to end and no longer needs its lease. */
   'keeper.release': asActivity(
     'release a lease',
     ({ zone, ...release }: Release & { readonly zone: string }) =>
-      tellKeeper(temporal, zone, KEEPER_MESSAGES.release, release),
+      signalLockManager(temporal, zone, KEEPER_MESSAGES.release, release),
   ),
 });
 
-/** @throws {ZonewrightError} `Conflict` for an operation that never comes in, whoever keeps the zone */
-async function mustBeOfNow(
+/** @throws {ZonewrightError} `Conflict` if the operation can never get the lock, regardless of who holds it */
+async function rejectStaleOperation(
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   bucket: string,
@@ -52,34 +54,38 @@ async function mustBeOfNow(
   const { holding } = await readHolding(s3, bucket, request.zone, signal);
   if (isHolder(holding, request)) return;
   const why = await formerTimes({ s3 }, temporal, bucket).whyNever(holding, request, signal);
-  if (why !== undefined)
-    throw new ZonewrightError('Conflict', `Cannot work on zone "${request.zone}": ${why}`);
+  if (why !== undefined) throw new ZonewrightError('Conflict', `Cannot lock zone "${request.zone}": ${why}`);
 }
 
-/** Starts the keeper where none is at work. */
-async function tellKeeper(temporal: Client, zone: string, signal: string, message: object): Promise<void> {
+/** Signals the zone's lock manager, starting it if it is not running. */
+async function signalLockManager(
+  temporal: Client,
+  zone: string,
+  signal: string,
+  message: object,
+): Promise<void> {
   await temporal.workflow.signalWithStart(KEEPER_TYPE, {
     workflowId: keeperId(zone),
     taskQueue: QUEUES.workflows,
     args: [{ zone }],
-    staticSummary: `admits operations to zone ${zone}, one at a time`,
+    staticSummary: `lock manager for zone ${zone}`,
     signal,
     signalArgs: [message],
   });
 }
 
-/** Where the keeper that is at work has put a request; `undefined` when none is. */
-async function standingOf(
+/** Queries the lock manager for the request's status. Returns `undefined` if no lock manager is running. */
+async function queryRequestStatus(
   temporal: Client,
   { zone, operation }: AdmissionRequest,
 ): Promise<Standing | undefined> {
   const handle = temporal.workflow.getHandle(keeperId(zone));
   try {
-    // One that was terminated would still answer.
+    // Check the status first, because a terminated workflow still answers queries.
     const { status, runId, raw } = await handle.describe();
     if (status.name !== 'RUNNING') return undefined;
     const isFailing = (raw.pendingWorkflowTask?.attempt ?? 0) > 1;
-    if (isFailing && (await endIfOfFirstRelease(temporal.workflow.getHandle(keeperId(zone), runId))))
+    if (isFailing && (await terminateIfFromFirstRelease(temporal.workflow.getHandle(keeperId(zone), runId))))
       return undefined;
     return await handle.query<Standing, [string]>(KEEPER_MESSAGES.standing, operation);
   } catch (error) {
@@ -89,28 +95,28 @@ async function standingOf(
 }
 
 /**
- * Today's code cannot replay a keeper that 0.1.0 started, so that keeper would admit no operation.
- * Only 0.1.0 ran the keeper's activities on the queue `aws`. Terminating a keeper loses nothing: the lock is in the zone store.
+ * Terminates a lock manager started by 0.1.0. The current code cannot replay it, so it would never grant the lock.
+ * Only 0.1.0 ran its activities on the `aws` task queue. Nothing is lost, because the lock is in the zone store.
  */
-async function endIfOfFirstRelease(keeper: WorkflowHandle): Promise<boolean> {
-  const { events } = await keeper.fetchHistory();
+async function terminateIfFromFirstRelease(lockManager: WorkflowHandle): Promise<boolean> {
+  const { events } = await lockManager.fetchHistory();
   const isOld = events?.some(
     (event) => event.activityTaskScheduledEventAttributes?.taskQueue?.name === QUEUES.aws,
   );
-  if (isOld) await keeper.terminate('started by zonewright 0.1.0; a new keeper takes over');
+  if (isOld) await lockManager.terminate('started by zonewright 0.1.0; replaced by a new lock manager');
   return isOld === true;
 }
 
-/** The keeper tells only those at the front of the line; the others hear of a new holder here. */
-async function tellChange(
+/** Tells a queued operation about a new lock holder. The lock manager only notifies the front of the queue. */
+async function notifyHolderChange(
   temporal: Client,
   { operation, workflowId }: AdmissionRequest,
   { by }: Standing,
 ): Promise<void> {
   const { heartbeatDetails } = Context.current().info;
-  const seen = JSON.stringify(by);
-  if (by === undefined || (heartbeatDetails as { by?: string } | undefined)?.by === seen) return;
+  const holder = JSON.stringify(by);
+  if (by === undefined || (heartbeatDetails as { by?: string } | undefined)?.by === holder) return;
   const answer: Answer = { operation, kind: 'in line', by };
   await temporal.workflow.getHandle(workflowId).signal(KEEPER_MESSAGES.answer, answer);
-  beat({ by: seen });
+  beat({ by: holder });
 }

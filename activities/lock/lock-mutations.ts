@@ -24,68 +24,74 @@ import { livesOf, withGivenUp } from './operation-liveness.ts';
 interface Settings {
   readonly bucket: string;
   readonly pollMs: number;
-  /** How long after a zone was let go a request that began before may still take effect. */
+  /** How long after the lock is released an in-flight request can still take effect. */
   readonly quietMs: number;
 }
 
-/** How soon holders are looked at again, in polls of the cloud: 20 s at the usual pace, more when it takes long. */
-const HOLDER_LOOK_POLLS = 10;
-/** An operation that says that it is about to end does so within some tenths of a second. */
-const ENDING = { everyMs: 100, looks: 20 };
+/** How often lock holders are checked, in poll intervals: 20 s by default, backing off on long waits. */
+const HOLDER_CHECK_POLLS = 10;
+/** An operation that reports it is about to end normally closes within a few tenths of a second. */
+const ENDING = { everyMs: 100, attempts: 20 };
 
-/** What a zone's keeper works with. Who holds a zone lies in the zone store only. */
+/** Activities of the zone lock manager. The lock state is kept only in the zone store. */
 export const keeperMutations = (
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   { bucket, pollMs, quietMs }: Settings,
 ) => {
   const signalOf = () => Context.current().cancellationSignal;
-  const former = formerTimes({ s3 }, temporal, bucket);
-  const livesNow = async (holders: readonly Holder[], asking: readonly AdmissionRequest[] = []) => {
-    const lives = await livesOf(temporal, [...holders, ...asking]);
-    return former.withEnded(lives, { holders, closingMs: quietMs }, signalOf());
+  const staleCheck = formerTimes({ s3 }, temporal, bucket);
+  const currentLiveness = async (
+    holders: readonly Holder[],
+    requesters: readonly AdmissionRequest[] = [],
+  ) => {
+    const lives = await livesOf(temporal, [...holders, ...requesters]);
+    return staleCheck.withEnded(lives, { holders, closingMs: quietMs }, signalOf());
   };
   return {
     /**
-     * Brings the zone to where nothing more changes: who has closed lets it go, who may work now comes in. Of two
-     * keepers that do this at the same time one is refused by the store and starts again. Of a zone that another Temporal
-     * keeps nothing is changed, unless somebody adopts it.
+     * Updates the lock until it is stable: releases the leases of closed operations and grants leases to eligible ones.
+     * If two lock managers race, the conditional write fails for one, which retries.
+     * A zone managed by another Temporal namespace is left unchanged, unless a request adopts it.
      */
     'keeper.settle': asActivity(
-      'settle who holds the zone',
+      'update the zone lock',
       async ({ zone, requests, ending, quiet, last = false }: Settle): Promise<Settled> => {
         const namespace = await namespaceOf(temporal);
-        for (let seen = await readHolding(s3, bucket, zone, signalOf()); ;) {
-          const { holding } = seen;
+        for (let stored = await readHolding(s3, bucket, zone, signalOf()); ;) {
+          const { holding } = stored;
           const { holders } = holding;
           const present = requests.filter(
             (one) => isHolder(holding, one) || !notOfNow(holding, one, namespace),
           );
           if (isForeign(holding, namespace) && !present.some(isAdoption))
-            return keptElsewhere(holding, requests);
-          const found = await livesNow(holders, present);
+            return managedElsewhere(holding, requests);
+          const found = await currentLiveness(holders, present);
           awaitEnd(ending, found);
           const over = isHeld(holding) ? holders.filter(isOver) : holders;
           const lives = over.length === 0 ? found : await withGivenUp(temporal, over, found, quietMs);
-          const then = next(holding, present, { lives, quiet, at: new Date().toISOString() });
-          if (then === holding) return settledOf(holding, requests, lives, quietMs);
-          const { namespace: _, ...anybodys } = then;
-          const kept = { ...then, namespace: keptBy(holding, then, namespace) };
-          const written = last && !isHeld(then) ? anybodys : kept;
-          seen = await writeHolding(s3, bucket, written, seen, signalOf());
+          const updated = next(holding, present, { lives, quiet, at: new Date().toISOString() });
+          if (updated === holding) return settledOf(holding, requests, lives, quietMs);
+          const { namespace: _, ...withoutNamespace } = updated;
+          const kept = { ...updated, namespace: keptBy(holding, updated, namespace) };
+          const written = last && !isHeld(updated) ? withoutNamespace : kept;
+          stored = await writeHolding(s3, bucket, written, stored, signalOf());
         }
       },
     ),
 
-    /** Returns when somebody who holds the zone, or has a turn, works no more. */
-    'keeper.watch': asActivity('look at holders', async ({ zone }: { readonly zone: string }) => {
+    /** Waits until an operation that holds the zone lock, or a shared lock, is no longer running. */
+    'keeper.watch': asActivity('watch the lock holders', async ({ zone }: { readonly zone: string }) => {
       const { holding } = await readHolding(s3, bucket, zone, signalOf());
       const open = { ...holding, holders: holding.holders.filter((one) => !isOver(one)) };
       const isOurs = !isForeign(holding, await namespaceOf(temporal));
-      const lives = isOurs ? await livesNow(holding.holders) : new Map<string, Life>();
-      const isNews = isOurs && open.holders.length > 0 && next(open, [], { lives, at: '' }) !== open;
-      if (!isHeld(holding) || isNews) return;
-      throw new NotYet(`"${holding.operation}" holds zone "${zone}"`, HOLDER_LOOK_POLLS * pollMs);
+      const lives = isOurs ? await currentLiveness(holding.holders) : new Map<string, Life>();
+      const hasChanged = isOurs && open.holders.length > 0 && next(open, [], { lives, at: '' }) !== open;
+      if (!isHeld(holding) || hasChanged) return;
+      throw new NotYet(
+        `"${holding.operation}" holds the lock on zone "${zone}"`,
+        HOLDER_CHECK_POLLS * pollMs,
+      );
     }),
   };
 };
@@ -93,10 +99,10 @@ export const keeperMutations = (
 const isForeign = ({ namespace }: Holding, own: string): boolean =>
   namespace !== undefined && namespace !== own;
 
-/** @throws {NotYet} while one that said that it is about to end has not closed; after a while it is at work like others */
+/** @throws {NotYet} for a limited number of attempts, while an operation that is about to end is still running */
 function awaitEnd(ending: readonly string[], lives: Findings['lives']): void {
   const open = ending.find((operation) => lives.get(operation) === 'at work');
-  if (open === undefined || Context.current().info.attempt > ENDING.looks) return;
+  if (open === undefined || Context.current().info.attempt > ENDING.attempts) return;
   throw new NotYet(`"${open}" is about to end`, ENDING.everyMs);
 }
 
@@ -123,8 +129,8 @@ function settledOf(
   };
 }
 
-/** Of a zone whose keeper is another Temporal's: nobody comes in here, and nothing is waited for. */
-const keptElsewhere = (holding: Holding, requests: readonly AdmissionRequest[]): Settled => {
+/** Result for a zone managed by another Temporal namespace: every request is dropped. */
+const managedElsewhere = (holding: Holding, requests: readonly AdmissionRequest[]): Settled => {
   const { holders, since } = holding;
   const [first] = holders;
   return {

@@ -9,21 +9,24 @@ import type { AdmissionRequest, Holder, Life } from '../../domain/lock/leases.ts
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
 import { QUEUES } from '../../domain/queues.ts';
 
-/** How operations end that have waited for what they had begun. */
-const BY_ITSELF: readonly string[] = ['COMPLETED', 'FAILED', 'CANCELLED'];
+/** Statuses of operations that waited for their activities before they closed. */
+const ORDERLY_ENDINGS: readonly string[] = ['COMPLETED', 'FAILED', 'CANCELLED'];
 
 type Known = Holder & Partial<Pick<AdmissionRequest, 'under'>>;
 
-/** What Temporal knows of operations now, by operation. One that is not what its request says is as good as ended. */
+/** Returns each operation's liveness according to Temporal. One that does not match its request counts as ended. */
 export async function livesOf(
   temporal: Client,
   operations: readonly Known[],
 ): Promise<ReadonlyMap<string, Life>> {
-  const lives = operations.map(async (one) => [one.operation, await lifeOf(temporal, one)] as const);
+  const lives = operations.map(async (one) => [one.operation, await livenessOf(temporal, one)] as const);
   return new Map(await Promise.all(lives));
 }
 
-async function lifeOf(temporal: Client, { operation, workflowId, firstRunId, under }: Known): Promise<Life> {
+async function livenessOf(
+  temporal: Client,
+  { operation, workflowId, firstRunId, under }: Known,
+): Promise<Life> {
   if (operation !== operationIdOf(workflowId, firstRunId)) return 'ended';
   const describe = (runId?: string) => temporal.workflow.getHandle(workflowId, runId).describe();
   try {
@@ -38,19 +41,19 @@ async function lifeOf(temporal: Client, { operation, workflowId, firstRunId, und
     const runs = await Promise.all((await runsFrom(temporal, workflowId, firstRunId)).map(describe));
     return runs.some(wasReset) ? 'lost' : endOf(runs.at(-1) ?? first);
   } catch (error) {
-    // A server that has forgotten it, or was restored, knows nothing of what it left under way.
+    // Temporal has deleted the history or was restored from a backup, so requests may still be in flight.
     if (error instanceof WorkflowNotFoundError) return 'lost';
     throw error;
   }
 }
 
 const endOf = ({ status }: WorkflowExecutionDescription): Life =>
-  BY_ITSELF.includes(status.name) ? 'ended' : 'lost';
+  ORDERLY_ENDINGS.includes(status.name) ? 'ended' : 'lost';
 
 const wasReset = ({ raw }: WorkflowExecutionDescription): boolean =>
   Boolean(raw.workflowExtendedInfo?.resetRunId);
 
-/** Those that ended by themselves, but gave up something whose requests may still take effect: they are lost, too. */
+/** Marks operations as lost if they ended normally but abandoned an activity whose requests may still take effect. */
 export async function withGivenUp(
   temporal: Client,
   holders: readonly Holder[],
@@ -62,7 +65,7 @@ export async function withGivenUp(
     const runs = await runsFrom(temporal, workflowId, firstRunId);
     const histories = runs.map((run) => temporal.workflow.getHandle(workflowId, run).fetchHistory());
     const events = (await Promise.all(histories)).map((history) => history.events ?? []);
-    return mayStillAct(events, quietMs) ? [[operation, 'lost']] : [];
+    return mayHaveRequestsInFlight(events, quietMs) ? [[operation, 'lost']] : [];
   });
   return new Map([...lives, ...(await Promise.all(lost)).flat()]);
 }
@@ -74,29 +77,29 @@ const msOf = (span: Span | null | undefined): number =>
   Number(span?.seconds ?? 0) * 1_000 + (span?.nanos ?? 0) / 1_000_000;
 
 /**
- * True when requests of a closed operation may take effect after its end, however it ended: the worker of an activity
- * that timed out may be cut off and act all the same, until that attempt has had its time.
+ * Returns true if requests of a closed operation can still take effect. When an activity times out, its worker may
+ * only be disconnected, and can keep sending requests until the attempt's start-to-close timeout has passed.
  *
- * @param runs events of each run of the operation
- * @param quietMs how long a request may take, and the look at the fence that it rests on
+ * @param runs the history events of each run of the operation
+ * @param quietMs maximum duration of a request plus the fence check before it
  */
-function mayStillAct(runs: readonly (readonly Event[])[], quietMs: number): boolean {
+function mayHaveRequestsInFlight(runs: readonly (readonly Event[])[], quietMs: number): boolean {
   const closedAtMs = msOf(runs.at(-1)?.at(-1)?.eventTime);
-  return runs.some((events) => leavesSomething(events, closedAtMs - quietMs));
+  return runs.some((events) => hasUnfinishedActivity(events, closedAtMs - quietMs));
 }
 
-/** @param sinceMs an attempt whose time was over by then has done what it will ever do */
-function leavesSomething(events: readonly Event[], sinceMs: number): boolean {
+/** @param sinceMs attempts whose timeout expired before this time can have no further effect */
+function hasUnfinishedActivity(events: readonly Event[], sinceMs: number): boolean {
   const open = new Map<string, number>();
   for (const event of events) {
     const scheduled = event.activityTaskScheduledEventAttributes;
-    // Who asks for admission changes nothing.
+    // Lock requests change nothing in the zone.
     if (scheduled && scheduled.taskQueue?.name !== QUEUES.keeper)
       open.set(String(event.eventId), msOf(scheduled.startToCloseTimeout));
     const started = event.activityTaskStartedEventAttributes;
     const timedOut = event.activityTaskTimedOutEventAttributes;
-    const givenUp = started?.lastFailure?.timeoutFailureInfo ? started : timedOut;
-    const attemptMs = open.get(String(givenUp?.scheduledEventId));
+    const abandoned = started?.lastFailure?.timeoutFailureInfo ? started : timedOut;
+    const attemptMs = open.get(String(abandoned?.scheduledEventId));
     if (attemptMs !== undefined && msOf(event.eventTime) + attemptMs > sinceMs) return true;
     const closed =
       timedOut ??
@@ -105,13 +108,13 @@ function leavesSomething(events: readonly Event[], sinceMs: number): boolean {
       event.activityTaskCanceledEventAttributes;
     if (closed) open.delete(String(closed.scheduledEventId));
   }
-  // What nobody waited for when the operation closed is at work still.
+  // Activities that were still open when the operation closed may still be running.
   return open.size > 0;
 }
 
 const { HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT } = proto.temporal.api.enums.v1.HistoryEventFilterType;
 
-/** Ids of a run and of those that followed it, each when the one before went on as a new run. */
+/** Returns the id of a run and the ids of all its continue-as-new successors. */
 async function runsFrom(temporal: Client, workflowId: string, runId: string): Promise<string[]> {
   const { history } = await temporal.workflowService.getWorkflowExecutionHistory({
     namespace: temporal.options.namespace,

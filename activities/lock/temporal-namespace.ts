@@ -7,8 +7,8 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { orAbsent } from '../cloud/aws/errors.ts';
 
 /**
- * Id of the namespace that a client works in: each Temporal has another, and a restored database the one that it had. Asked
- * for each time, since another server may answer at the same address.
+ * Returns the id of the client's Temporal namespace. It is unique per installation and survives a database restore.
+ * Not cached, because a different server may take over the same address.
  */
 export async function namespaceOf({ workflowService, options }: Client): Promise<string> {
   const { namespaceInfo } = await workflowService.describeNamespace({ namespace: options.namespace });
@@ -17,28 +17,28 @@ export async function namespaceOf({ workflowService, options }: Client): Promise
 
 interface Closing {
   readonly holders: readonly Holder[];
-  /** How long after its record an operation closes, at most. */
+  /** Maximum time between an operation writing its record and its workflow closing. */
   readonly closingMs: number;
 }
 
-/** What the zone store knows better than a Temporal whose database is an older one, or whose histories somebody resets. */
+/** Uses the zone store to detect finished operations that a Temporal restore or workflow reset has revived. */
 export const formerTimes = ({ s3 }: Pick<Clients, 's3'>, temporal: Client, bucket: string) => {
-  /** When an operation wrote its record, which it does at its end. */
+  /** Returns when the operation wrote its final record, if it has. */
   const endOf = async (operation: string, abortSignal: AbortSignal): Promise<Date | undefined> => {
     const record = new HeadObjectCommand({ Bucket: bucket, Key: `${operationFolder(operation)}1.json` });
     return (await orAbsent(s3.send(record, { abortSignal })))?.LastModified;
   };
   return {
-    /** Why an operation never comes in; undefined where it may. */
+    /** Returns why the operation can never get the lock, or `undefined` if it can. */
     async whyNever(holding: Holding, request: AdmissionRequest, signal: AbortSignal) {
       const why = notOfNow(holding, request, await namespaceOf(temporal));
       if (why !== undefined || !(await endOf(request.operation, signal))) return why;
-      return `this operation has ended already; its history was reset, or Temporal's database is an older one`;
+      return `this operation has already ended; its workflow was reset, or Temporal was restored from a backup`;
     },
 
     /**
-     * Operations that are at work as Temporal says it, and have written their record, are lost. Only who holds the zone is
-     * given time to close: who merely asks would be given a lease in that time.
+     * Marks operations as lost if Temporal reports them as running although they have written their final record.
+     * Only lock holders get time to close; a queued operation would be granted a lease during that time.
      */
     async withEnded(lives: ReadonlyMap<string, Life>, { holders, closingMs }: Closing, signal: AbortSignal) {
       const open = [...lives].flatMap(([operation, life]) => (life === 'at work' ? [operation] : []));

@@ -10,7 +10,7 @@ import { temporalNow } from '../runtime/clock.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 
-/** Borders do for a host what its invitation allows, and nothing once that is gone. */
+/** Handler for the invitation of a host (a non-EC2 machine). Borders only serve a host while its invitation exists. */
 export const hostHandler = (
   { s3 }: Pick<Clients, 's3'>,
   { bucket }: StoreSettings,
@@ -40,7 +40,7 @@ export const hostHandler = (
     return { id, zone, privateIp: address };
   },
 
-  /** The invitation first: without its claim it would be good once more. */
+  /** Deletes the invitation first. If the claim were deleted first, the invitation could be used again. */
   async remove({ zone, id }, _plan, { signal }) {
     const { invitation, folder } = hostKeys(zone, id);
     for (const prefix of [invitation, folder]) await emptyFolders(s3, bucket, [prefix], signal);
@@ -65,10 +65,10 @@ export const hostHandler = (
   async pending({ zone, id }, { address, expiresAt }, { signal }) {
     const isLate = temporalNow() > Date.parse(expiresAt);
     if (await readObject(s3, { bucket, key: hostKeys(zone, id).claim }, signal)) return undefined;
-    if (!isLate) return `waiting until ${moment(expiresAt)} for somebody to run its script at ${address}`;
+    if (!isLate) return `waiting until ${moment(expiresAt)} for the join script to be run on ${address}`;
     throw new ZonewrightError(
       'GateFailed',
-      `Cannot join the host at ${address}: its token has expired unused at ${moment(expiresAt)}`,
+      `Cannot join the host at ${address}: its token expired unused at ${moment(expiresAt)}`,
     );
   },
 });

@@ -31,8 +31,8 @@ import type { ResourceHandler, HandlerContext } from '../runtime/handler-types.t
 
 type Plan = PlanOf<'instance'>;
 
-/** Terminated ones are listed for an hour more. */
-const THERE: Filter = {
+/** Excludes terminated instances, which EC2 keeps listing for an hour. */
+const NOT_TERMINATED: Filter = {
   Name: 'instance-state-name',
   Values: ['pending', 'running', 'stopping', 'stopped', 'shutting-down'],
 };
@@ -48,13 +48,15 @@ export function instanceHandler({
   };
   return {
     ...byTags({
-      list: (filters, signal) => list({ Filters: [...filters, THERE] }, signal),
+      list: (filters, signal) => list({ Filters: [...filters, NOT_TERMINATED] }, signal),
       refOf,
-      // One on its way out loses its profile, groups and interface one after another.
-      compare: (instance, plan: Plan) => (isLeaving(instance) ? {} : comparedTo(plan, instance)),
+      // A terminating instance gradually loses its profile, security groups and interface, so it is not compared.
+      compare: (instance, plan: Plan) => (isTerminating(instance) ? {} : comparedTo(plan, instance)),
       lacks: ({ SourceDestCheck }, plan) =>
-        SourceDestCheck && !plan.sourceDestCheck ? ["the leave to forward its pods' packets"] : [],
-      isLeaving,
+        SourceDestCheck && !plan.sourceDestCheck
+          ? ['permission to forward pod traffic (source/destination check is on)']
+          : [],
+      isLeaving: isTerminating,
     }),
 
     async create(plan, context) {
@@ -62,11 +64,11 @@ export function instanceHandler({
       const BlockDeviceMappings = await volumesOf(ec2, plan, context.signal);
       const request = { ...runRequest(plan, userData, context), BlockDeviceMappings };
       const run = () => ec2.send(new RunInstancesCommand(request), { abortSignal: context.signal });
-      const { Instances = [] } = await withinAttempt(run, UNTIL_SEEN);
+      const { Instances = [] } = await withinAttempt(run, LAUNCH_RETRIES);
       return refOf(given(Instances[0], 'Instances'));
     },
 
-    /** RunInstances attaches no volume that is there, and cannot clear the check. */
+    /** RunInstances can neither attach an existing volume nor disable the source/destination check. */
     async complete(ref, plan, { signal }) {
       const { volumeId } = plan;
       if (volumeId !== undefined) await attachVolume(ec2, { volumeId, instanceId: ref.id }, signal);
@@ -86,26 +88,34 @@ export function instanceHandler({
 
     async pending(ref, plan, { signal }) {
       const [instance] = await list({ InstanceIds: [ref.id] }, signal);
-      const state = instance?.State?.Name ?? 'not seen yet';
+      const state = instance?.State?.Name ?? 'not visible yet';
       if (state === 'running' || (instance && hasRun(plan, instance))) return undefined;
       if (state === 'pending' || instance === undefined) return `instance "${ref.id}" is ${state}`;
       const { Code = 'no code', Message = 'no reason given' } = instance.StateReason ?? {};
-      const said = `Cannot use instance "${ref.id}": it is ${state}: ${Code}: ${Message}`;
+      const message = `Cannot use instance "${ref.id}": it is ${state}: ${Code}: ${Message}`;
       const details = { id: ref.id, state, code: Code };
-      throw new ZonewrightError('MachineFailed', withRemedy(said, Code), { details });
+      throw new ZonewrightError('MachineFailed', withRemedy(message, Code), { details });
     },
   };
 }
 
-/** So long EC2 usually takes to see a new instance profile. */
-const UNSEEN_MS = 20_000;
+/** How long it usually takes for a new instance profile to become visible to EC2. */
+const PROFILE_PROPAGATION_MS = 20_000;
 
-/** A launch that came too early has made nothing, so only it is sent again: another attempt would first look for what it made. */
-const UNTIL_SEEN = { isWaitedFor: isTooEarly, pauseMs: 2_000, attemptMs: UNSEEN_MS, youngMs: UNSEEN_MS };
+/**
+ * A launch rejected for that reason has created nothing, so it is retried within the attempt.
+ * A new attempt would first have to search for the instance.
+ */
+const LAUNCH_RETRIES = {
+  isWaitedFor: isTooEarly,
+  pauseMs: 2_000,
+  attemptMs: PROFILE_PROPAGATION_MS,
+  youngMs: PROFILE_PROPAGATION_MS,
+};
 
-const isLeaving = ({ State }: Instance): boolean => State?.Name === 'shutting-down';
+const isTerminating = ({ State }: Instance): boolean => State?.Name === 'shutting-down';
 
-/** A builder may have done its work and powered itself off before anybody looked. */
+/** A builder instance may finish and power off before the first poll. */
 const hasRun = (plan: Plan, instance: Instance): boolean =>
   plan.shutdownBehavior === 'stop' &&
   ['stopping', 'stopped'].includes(instance.State?.Name ?? '') &&
@@ -135,7 +145,7 @@ const runRequest = (plan: Plan, userData: string, { tags, token }: HandlerContex
   ),
 });
 
-/** One that is there has its subnet, address and groups, and stays when the machine goes. */
+/** An existing interface brings its own subnet, address and security groups, and survives termination. */
 const interfaceOf = ({ networkInterfaceId, ...plan }: Plan) =>
   networkInterfaceId === undefined
     ? {
@@ -164,7 +174,7 @@ const comparedTo = (plan: Plan, instance: Instance) =>
     profile: [instance.IamInstanceProfile?.Arn?.split('/').at(-1), plan.profileName],
   }) as const;
 
-/** One on its way out may have given up address and interface. */
+/** A terminating instance may no longer have an address or interface. */
 const refOf = (instance: Instance): RefOf<'instance'> => ({
   id: given(instance.InstanceId, 'InstanceId'),
   privateIp: instance.PrivateIpAddress ?? '',
@@ -175,7 +185,7 @@ const refOf = (instance: Instance): RefOf<'instance'> => ({
 const HALTED = new Set(['stopping', 'stopped']);
 const GONE = new Set(['shutting-down', 'terminated']);
 
-/** The plan names the very instance; who let it halt is not written to it. Undone by starting it again. */
+/** Handler that stops the instance named in the plan. It writes no owner tags. The undo starts the instance. */
 export const instanceHaltHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'instance-halt'>, RefOf<'instance-halt'>> => ({
@@ -187,12 +197,12 @@ export const instanceHaltHandler = ({
   async create({ instanceId }, { signal }) {
     const state = await stateOf(ec2, instanceId, signal);
     if (GONE.has(state))
-      throw new ZonewrightError('MachineFailed', `Cannot halt instance "${instanceId}": it is ${state}`);
+      throw new ZonewrightError('MachineFailed', `Cannot stop instance "${instanceId}": it is ${state}`);
     await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId] }), { abortSignal: signal });
     return { id: instanceId };
   },
 
-  /** One that is still stopping cannot be started yet; one that is gone has nothing to take back. */
+  /** Waits while the instance is still stopping. Does nothing if it has been terminated. */
   async remove({ id }, _plan, { signal }) {
     if (!HALTED.has(await stateOf(ec2, id, signal))) return;
     try {
@@ -217,24 +227,24 @@ async function stateOf(ec2: EC2Client, instanceId: string, signal: AbortSignal):
   return answer?.Reservations?.[0]?.Instances?.[0]?.State?.Name ?? 'terminated';
 }
 
-type PlanInDataVolume = PlanOf<'data-volume'>;
+type DataVolumePlan = PlanOf<'data-volume'>;
 
 export function dataVolumeHandler({
   ec2,
-}: Pick<Clients, 'ec2'>): ResourceHandler<PlanInDataVolume, RefOf<'data-volume'>> {
+}: Pick<Clients, 'ec2'>): ResourceHandler<DataVolumePlan, RefOf<'data-volume'>> {
   const list = async (request: DescribeVolumesCommandInput, signal: AbortSignal) => {
     const pages = paginateDescribeVolumes({ client: ec2 }, request, { abortSignal: signal });
     return (await orAbsent(everything(pages, (page) => page.Volumes))) ?? [];
   };
   return {
     ...byTags({
-      // What a launch makes bears the tags of its instance, and goes with it.
+      // Skip volumes created by a launch: they have the instance's tags and are deleted with it.
       list: async (Filters, signal) =>
         (await list({ Filters }, signal)).filter(
           ({ Attachments = [] }) => !Attachments.some((one) => one.DeleteOnTermination === true),
         ),
       refOf: ({ VolumeId }) => ({ id: given(VolumeId, 'VolumeId') }),
-      compare: ({ Size, AvailabilityZone, Encrypted }, { volume, ...plan }: PlanInDataVolume) => ({
+      compare: ({ Size, AvailabilityZone, Encrypted }, { volume, ...plan }: DataVolumePlan) => ({
         size: [Size, volume.sizeGib ?? Size],
         'availability zone': [AvailabilityZone, plan.availabilityZone],
         encryption: [Encrypted, plan.encrypted],
@@ -253,7 +263,7 @@ export function dataVolumeHandler({
       return { id: given((await ec2.send(command, { abortSignal: signal })).VolumeId, 'VolumeId') };
     },
 
-    /** Refused while it is attached: the machine goes first. */
+    /** EC2 refuses while the volume is attached, so the instance must be terminated first. */
     async remove({ id }, _plan, { signal }) {
       await unlessGone(ec2.send(new DeleteVolumeCommand({ VolumeId: id }), { abortSignal: signal }));
     },
@@ -262,13 +272,16 @@ export function dataVolumeHandler({
       const [volume] = await list({ VolumeIds: [id] }, signal);
       if (volume?.State === 'available' || volume?.State === 'in-use') return undefined;
       if (volume?.State === 'error') throw unusable(id, volume);
-      return `volume "${id}" is ${volume?.State ?? 'not seen yet'}`;
+      return `volume "${id}" is ${volume?.State ?? 'not visible yet'}`;
     },
   };
 }
 
-/** https://docs.aws.amazon.com/ebs/latest/userguide/ebs-describing-volumes.html: its key may be disabled or refused. */
+/**
+ * A volume enters the `error` state if its KMS key is disabled or inaccessible.
+ * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-describing-volumes.html
+ */
 const unusable = (id: string, { KmsKeyId: key = 'none' }: Volume): ZonewrightError =>
-  new ZonewrightError('Broken', `Cannot use volume "${id}": EC2 could not make it with key "${key}"`, {
+  new ZonewrightError('Broken', `Cannot use volume "${id}": EC2 could not create it with KMS key "${key}"`, {
     details: { id, key },
   });

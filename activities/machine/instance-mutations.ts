@@ -4,16 +4,16 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export const instanceMutations = ({ ec2 }: Pick<Clients, 'ec2'>) => ({
-  /** Switches off a machine that would not hear a request to halt. */
+  /** Force-stops an instance that would not respond to a graceful shutdown. */
   'instance.switch-off': asActivity(
-    'switch off instance',
+    'force-stop the instance',
     async ({ instanceId }: { readonly instanceId: string }) => {
       const abortSignal = Context.current().cancellationSignal;
       await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId], Force: true }), { abortSignal });
     },
   ),
 
-  /** Boots machines again. A repeat boots them once more, which nobody may mind who asks for it. */
+  /** Reboots instances. Not idempotent: callers must tolerate a second reboot on retry. */
   'instances.reboot': asActivity(
     'reboot instances',
     async ({ instanceIds }: { readonly instanceIds: readonly string[] }) => {

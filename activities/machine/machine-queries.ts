@@ -27,35 +27,38 @@ import { asActivity } from '../runtime/failures.ts';
 export interface MachinesWatched {
   readonly bucket: string;
   readonly zone: string;
-  /** Instances that are known to be off, and after a `?` those that fail their checks. */
+  /** Instances already known to be down, and those known to fail their status checks (marked with `?`). */
   readonly known: readonly string[];
-  /** After this long it returns though nothing has changed. */
+  /** The activity returns after this time even if nothing has changed. */
   readonly limitMs: number;
-  /** What a watch that asks was begun with: for it the zone is active only while the store says the same. */
+  /** The standing approval that the watch started with. If the stored one differs, the zone is reported inactive. */
   readonly approval?: StandingApproval;
 }
 
-/** Between two looks, in polls of the cloud: 20 s at the usual pace. */
-const LOOK_POLLS = 10;
-/** It is at work day and night: each beat is one more request that Temporal has to write down. */
-const BEAT_MS = 80_000;
+/** Time between checks, in poll intervals: 20 s by default. */
+const CHECK_POLLS = 10;
+/** Long heartbeat interval, because this activity runs permanently and Temporal persists every heartbeat. */
+const HEARTBEAT_MS = 80_000;
 const UP: readonly unknown[] = ['pending', 'running'];
 
 export const machineQueries = (
   { s3, ec2 }: Pick<Clients, 's3' | 'ec2'>,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ) => {
-  const look = async ({ bucket, zone }: MachinesWatched, abortSignal: AbortSignal): Promise<MachinesSeen> => {
+  const checkMachines = async (
+    { bucket, zone }: MachinesWatched,
+    abortSignal: AbortSignal,
+  ): Promise<MachinesSeen> => {
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, abortSignal);
     if (stored === undefined) return { active: false, machines: 0, off: [] };
     const { manifest } = stored;
     const refs = refsOf(manifest.made);
     const machines = machineNames(manifest).flatMap((machine) => {
       const id = refs.get(instanceStep(machine))?.id;
-      // Nothing here can switch one off, or get another.
+      // Skip hosts (non-EC2 machines): zonewright can neither stop nor replace them.
       if (isHost(id)) return [];
       if (id !== undefined) return [{ machine, instanceId: id }];
-      // A slot with data outlives its machine, and may wait for the next one.
+      // A slot with a data volume outlives its instance, and may be waiting for a replacement.
       return [etcdVolumeStep, dataVolumeStep].some((step) => refs.has(step(machine)))
         ? [{ machine, instanceId: machine, state: NO_MACHINE }]
         : [];
@@ -65,28 +68,28 @@ export const machineQueries = (
       machines.map(({ instanceId }) => instanceId),
       abortSignal,
     );
-    const seen = machines.map((one) => ({ state: states.get(one.instanceId) ?? 'terminated', ...one }));
-    const running = seen.filter(({ state }) => state === 'running').map(({ instanceId }) => instanceId);
+    const observed = machines.map((one) => ({ state: states.get(one.instanceId) ?? 'terminated', ...one }));
+    const running = observed.filter(({ state }) => state === 'running').map(({ instanceId }) => instanceId);
     return {
       active: manifest.state === 'active',
       createdAt: manifest.createdAt,
       machines: machines.length,
-      off: named(seen.filter(({ state }) => !UP.includes(state))),
+      off: named(observed.filter(({ state }) => !UP.includes(state))),
       names: Object.fromEntries(machines.map(({ instanceId, machine }) => [instanceId, machine])),
       directors: directorsOf(manifest),
       impaired: named((await impairedOf(ec2, running, abortSignal)).toSorted()),
     };
   };
-  /** Temporal's database may be an older one, in which a watch lives on that somebody has ended or changed. */
+  /** A Temporal database restored from a backup may contain a watch that a user has since stopped or changed. */
   const isApproved = async ({ bucket, zone, approval }: MachinesWatched, signal: AbortSignal) => {
     if (approval === undefined) return true;
     const kept = await readWatch(s3, bucket, zone, signal);
     return kept !== undefined && isSame(approvalOf(kept), approval);
   };
   return {
-    /** Which of these instances do not run. Of a host nobody can say it. */
+    /** Returns which of these instances are terminated and which are stopped. Skips hosts, whose state is unknown. */
     'instances.off': asActivity(
-      'look at instances',
+      'check instance states',
       async ({ instanceIds }: { readonly instanceIds: readonly string[] }) => {
         const ids = instanceIds.filter((id) => !isHost(id));
         const states = await statesOf(ec2, ids, Context.current().cancellationSignal);
@@ -96,7 +99,10 @@ export const machineQueries = (
       },
     ),
 
-    /** Returns when other machines of a zone are off or ill than is known, when one has come or gone, or when none needs to be watched any more. */
+    /**
+     * Polls EC2 until the set of stopped or impaired machines differs from `known`, a machine is added or removed,
+     * the zone is no longer active, or `limitMs` has passed.
+     */
     'machines.watch': asActivity(
       'watch the machines',
       async (input: MachinesWatched): Promise<MachinesSeen> => {
@@ -104,21 +110,24 @@ export const machineQueries = (
         const known = input.known.toSorted().join();
         let names: string | undefined;
         for (const end = Date.now() + input.limitMs; ;) {
-          const seen = await look(input, signal);
-          names ??= JSON.stringify(seen.names);
-          const isNews = knownOf(seen).join() !== known || JSON.stringify(seen.names) !== names;
+          const observed = await checkMachines(input, signal);
+          names ??= JSON.stringify(observed.names);
+          const hasChanged = knownOf(observed).join() !== known || JSON.stringify(observed.names) !== names;
           const left = end - Date.now();
-          if (!seen.active) return seen;
-          if (isNews || left <= 0) return { ...seen, active: await isApproved(input, signal) };
-          await sleep(Math.min(LOOK_POLLS * pollMs, left), undefined, { signal });
+          if (!observed.active) return observed;
+          if (hasChanged || left <= 0) return { ...observed, active: await isApproved(input, signal) };
+          await sleep(Math.min(CHECK_POLLS * pollMs, left), undefined, { signal });
         }
       },
-      BEAT_MS,
+      HEARTBEAT_MS,
     ),
   };
 };
 
-/** EC2 is asked about a hundred at most. https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstanceStatus.html */
+/**
+ * Returns the instances that fail a status check. The API accepts 100 ids per request.
+ * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstanceStatus.html
+ */
 async function impairedOf(
   ec2: EC2Client,
   running: readonly string[],
@@ -135,7 +144,7 @@ async function impairedOf(
     .flatMap(({ InstanceId }) => InstanceId ?? []);
 }
 
-/** By a filter: an id that EC2 has forgotten would fail the whole request. */
+/** Uses a filter instead of `InstanceIds`, because a single unknown id would fail the whole request. */
 async function statesOf(client: EC2Client, ids: readonly string[], abortSignal: AbortSignal) {
   const answers = batchesOf(ids, FILTER_VALUES).map((Values) => {
     const pages = paginateDescribeInstances(
@@ -158,13 +167,13 @@ export const instanceQueries = (
   { ec2 }: Pick<Clients, 'ec2'>,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ) => ({
-  /** Waits until the instance is in a state. One that was terminated meanwhile comes to no other. */
+  /** Waits until the instance reaches a state. Fails with `MachineFailed` if it is terminated instead. */
   'instance.state': asActivity('wait for instance', async ({ instanceId, until }: InstanceState) => {
     const abortSignal = Context.current().cancellationSignal;
     const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
     const answer = await orAbsent(ec2.send(command, { abortSignal }));
     const instance = answer?.Reservations?.[0]?.Instances?.[0];
-    const state = instance?.State?.Name ?? (until === 'terminated' ? 'terminated' : 'not seen yet');
+    const state = instance?.State?.Name ?? (until === 'terminated' ? 'terminated' : 'not visible yet');
     const { Code: code = '', Message: reason = '' } = instance?.StateReason ?? {};
     if (state === until) return { state, code, reason };
     if (state === 'terminated' || state === 'shutting-down') {
@@ -177,13 +186,16 @@ export const instanceQueries = (
     throw new NotYet(`waiting until instance "${instanceId}" is ${until}: it is ${state}`, pollMs, { state });
   }),
 
-  /** The state of an instance at this moment; one that EC2 has forgotten is `terminated`. */
-  'instance.look': asActivity('look at instance', async ({ instanceId }: { readonly instanceId: string }) => {
-    // Nobody can say for sure that it is off.
-    if (isHost(instanceId)) return { state: 'running' as const };
-    const abortSignal = Context.current().cancellationSignal;
-    const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
-    const answer = await orAbsent(ec2.send(command, { abortSignal }));
-    return { state: answer?.Reservations?.[0]?.Instances?.[0]?.State?.Name ?? 'terminated' };
-  }),
+  /** Returns the instance's current state. An instance unknown to EC2 is `terminated`. */
+  'instance.look': asActivity(
+    'describe the instance',
+    async ({ instanceId }: { readonly instanceId: string }) => {
+      // A host's power state cannot be determined, so assume that it is running.
+      if (isHost(instanceId)) return { state: 'running' as const };
+      const abortSignal = Context.current().cancellationSignal;
+      const command = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
+      const answer = await orAbsent(ec2.send(command, { abortSignal }));
+      return { state: answer?.Reservations?.[0]?.Instances?.[0]?.State?.Name ?? 'terminated' };
+    },
+  ),
 });

@@ -40,7 +40,7 @@ export function elasticIpHandler({
       return refOf(await ec2.send(command, { abortSignal: signal }));
     },
 
-    /** Refused while it is in use: what uses it goes first. */
+    /** EC2 refuses while the address is in use, so the resource that uses it must be deleted first. */
     async remove(ref, _plan, { signal }) {
       const command = new ReleaseAddressCommand({ AllocationId: ref.id });
       await unlessGone(ec2.send(command, { abortSignal: signal }));
@@ -48,7 +48,7 @@ export function elasticIpHandler({
   };
 }
 
-/** An address has at most one association, so the address is its natural name. */
+/** Handler for Elastic IP associations. An address has at most one, so the allocation id identifies it. */
 export const elasticIpAssociationHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<
@@ -70,7 +70,7 @@ export const elasticIpAssociationHandler = ({
     const command = new AssociateAddressCommand({
       AllocationId: plan.allocationId,
       NetworkInterfaceId: plan.networkInterfaceId,
-      // Never taken away from where it is: that would be somebody's traffic.
+      // Never take over an address that is in use elsewhere, as that would divert its traffic.
       AllowReassociation: false,
     });
     const { AssociationId } = await ec2.send(command, { abortSignal: signal });
@@ -94,7 +94,7 @@ export const networkInterfaceHandler = ({
     list: async (Filters, abortSignal) => {
       const pages = paginateDescribeNetworkInterfaces({ client: ec2 }, { Filters }, { abortSignal });
       const all = await everything(pages, (page) => page.NetworkInterfaces);
-      // What a launch makes bears the tags of its instance, and goes with it.
+      // Skip interfaces created by a launch: they have the instance's tags and are deleted with it.
       return all
         .filter(({ Attachment }) => Attachment?.DeleteOnTermination !== true)
         .map(({ TagSet, ...one }) => ({ ...one, Tags: TagSet }));
@@ -122,7 +122,7 @@ export const networkInterfaceHandler = ({
     return { id: given(NetworkInterface?.NetworkInterfaceId, 'NetworkInterfaceId') };
   },
 
-  /** Refused while a machine has it: that goes first. */
+  /** EC2 refuses while the interface is attached, so the instance must be terminated first. */
   async remove({ id }, _plan, { signal }) {
     const command = new DeleteNetworkInterfaceCommand({ NetworkInterfaceId: id });
     await unlessGone(ec2.send(command, { abortSignal: signal }));

@@ -24,7 +24,10 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 type Plan = PlanOf<'load-balancer'>;
 type Ref = RefOf<'load-balancer'>;
 
-/** It is made before its target groups and deleted after them, so that none is there that it would not lead to. */
+/**
+ * Handler for a network load balancer with its listeners and target groups. The load balancer is created first and
+ * deleted last, so every target group can be found through it.
+ */
 export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHandler<Plan, Ref> => ({
   async describe(plan, { owner, signal }) {
     const [balancer] = await list(elb, signal, plan.name);
@@ -61,30 +64,30 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
   async amend(ref, plan, former, { signal }) {
     const ports = new BalancedPorts(elb, ref.id, signal);
     await ports.open(plan, tagsOf(await tagsAt(elb, ref, signal)));
-    const going = former.flatMap(({ targets }) => targets).filter((one) => !plan.targets.includes(one));
-    for (const there of await ports.list())
-      await (plan.ports.includes(there.port) ? ports.drain(there, going) : ports.close(there));
+    const obsolete = former.flatMap(({ targets }) => targets).filter((one) => !plan.targets.includes(one));
+    for (const existing of await ports.list())
+      await (plan.ports.includes(existing.port) ? ports.drain(existing, obsolete) : ports.close(existing));
     return ref;
   },
 
   async remove({ id }, _plan, { signal }) {
     const ports = new BalancedPorts(elb, id, signal);
     if (id.includes(':targetgroup/')) return ports.close({ group: id });
-    for (const there of await ports.list()) await ports.close(there);
+    for (const existing of await ports.list()) await ports.close(existing);
     await unlessGone(
       elb.send(new DeleteLoadBalancerCommand({ LoadBalancerArn: id }), { abortSignal: signal }),
     );
   },
 
-  /** Also the groups of one that somebody else has deleted. */
+  /** Includes target groups whose load balancer was deleted outside zonewright. */
   async leftovers(scope, { signal }) {
     const [balancers, groups] = await Promise.all([list(elb, signal), allGroups(elb, signal)]);
-    const alone = groups.filter(
+    const orphans = groups.filter(
       (group) => !balancers.some((one) => one.LoadBalancerName === balancerOf(group)),
     );
     const refs = [
       ...balancers.map(refOf),
-      ...alone.map(({ TargetGroupArn }) => refOf({ LoadBalancerArn: TargetGroupArn })),
+      ...orphans.map(({ TargetGroupArn }) => refOf({ LoadBalancerArn: TargetGroupArn })),
     ];
     const found = refs
       .filter(({ id }) => id.includes(`/${BALANCER_PREFIX}`))
@@ -94,9 +97,9 @@ export const loadBalancerHandler = ({ elb }: Pick<Clients, 'elb'>): ResourceHand
       .map(({ ref, tags }) => leftoverOf(ref, tags));
   },
 
-  /** Not until targets are healthy: their machines may be yet to come, and a port may be open that no service has. */
+  /** Does not wait for healthy targets: their machines may not exist yet, and a port may have no service behind it. */
   async pending({ id }, { name }, { signal }) {
-    const { Code = 'not seen yet', Reason = 'no reason given' } =
+    const { Code = 'not visible yet', Reason = 'no reason given' } =
       (await list(elb, signal, name))[0]?.State ?? {};
     if (Code === 'failed')
       throw new ZonewrightError('Broken', `Cannot use load balancer "${name}": ${Reason}`);
@@ -118,7 +121,7 @@ async function list(
   return (await orAbsent(everything(pages, (page) => page.LoadBalancers))) ?? [];
 }
 
-/** Nothing of what has gone meanwhile. */
+/** Returns `undefined` if the resource has been deleted in the meantime. */
 async function tagsAt(elb: Clients['elb'], { id }: Ref, abortSignal: AbortSignal) {
   const answer = await orAbsent(elb.send(new DescribeTagsCommand({ ResourceArns: [id] }), { abortSignal }));
   return answer && (answer.TagDescriptions?.[0]?.Tags ?? []);
@@ -126,9 +129,9 @@ async function tagsAt(elb: Clients['elb'], { id }: Ref, abortSignal: AbortSignal
 
 const lacks = ({ ports, targets }: Plan, all: readonly BalancedPort[]): string[] =>
   ports.flatMap((port) => {
-    const there = all.find((one) => one.port === port);
-    if (there?.listener === undefined) return [`port ${port}`];
-    return targets.filter((one) => !targetsOf(there).includes(one)).map((one) => `target ${one}:${port}`);
+    const existing = all.find((one) => one.port === port);
+    if (existing?.listener === undefined) return [`port ${port}`];
+    return targets.filter((one) => !targetsOf(existing).includes(one)).map((one) => `target ${one}:${port}`);
   });
 
 const refOf = ({ LoadBalancerArn, DNSName = '', CanonicalHostedZoneId = '' }: LoadBalancer): Ref => ({

@@ -21,7 +21,7 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 
 type Plan = PlanOf<'network-acl'>;
 
-/** A subnet always has one ACL: it is taken from that of its VPC, and given back. */
+/** Handler for network ACLs. A subnet always has one ACL, so subnets move from the VPC's default ACL and back. */
 export const networkAclHandler = ({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'network-acl'>> => ({
@@ -30,9 +30,12 @@ export const networkAclHandler = ({
     refOf: ({ NetworkAclId }) => ({ id: given(NetworkAclId, 'NetworkAclId') }),
     compare: (acl, plan: Plan) => ({
       VPC: [acl.VpcId, plan.vpcId],
-      'entries beyond the plan': [beyond(entriesOf(acl), planned(plan)).map(textOf), []],
+      'unplanned entries': [subtract(entriesOf(acl), planned(plan)).map(textOf), []],
     }),
-    lacks: (acl, plan) => [...beyond(planned(plan), entriesOf(acl)).map(textOf), ...unjoined(acl, plan)],
+    lacks: (acl, plan) => [
+      ...subtract(planned(plan), entriesOf(acl)).map(textOf),
+      ...unassociatedSubnets(acl, plan),
+    ],
   }),
 
   async create(plan, { tags, signal }) {
@@ -40,35 +43,35 @@ export const networkAclHandler = ({
       VpcId: plan.vpcId,
       TagSpecifications: tagAtCreation(tags, 'network-acl'),
     });
-    const { NetworkAcl: made } = await ec2.send(command, { abortSignal: signal });
-    return { id: given(made?.NetworkAclId, 'NetworkAclId') };
+    const { NetworkAcl: created } = await ec2.send(command, { abortSignal: signal });
+    return { id: given(created?.NetworkAclId, 'NetworkAclId') };
   },
 
-  /** Entries first: one without any lets nothing pass. */
+  /** Adds the entries before associating subnets, because an empty ACL blocks all traffic. */
   async complete(ref, plan, { signal }) {
     const all = await list(ec2, inVpc(plan.vpcId), signal);
     const own = all.find(({ NetworkAclId }) => NetworkAclId === ref.id);
-    const wanted = own === undefined ? [] : unjoined(own, plan);
-    const places = all
+    const wanted = own === undefined ? [] : unassociatedSubnets(own, plan);
+    const associations = all
       .flatMap(({ Associations = [] }) => Associations)
       .filter(({ SubnetId = '' }) => wanted.includes(SubnetId));
-    if (own === undefined || places.length < wanted.length)
-      throw new NotYet(`waiting until network ACL "${ref.id}" and its subnets are seen`, 500);
-    for (const entry of beyond(planned(plan), entriesOf(own)))
+    if (own === undefined || associations.length < wanted.length)
+      throw new NotYet(`waiting until network ACL "${ref.id}" and its subnets are visible in EC2`, 500);
+    for (const entry of subtract(planned(plan), entriesOf(own)))
       await ec2.send(new CreateNetworkAclEntryCommand({ NetworkAclId: ref.id, ...entry }), {
         abortSignal: signal,
       });
-    await move(ec2, places, ref.id, signal);
+    await move(ec2, associations, ref.id, signal);
     return ref;
   },
 
   async remove(ref, _plan, { signal }) {
     const [own] = await list(ec2, { NetworkAclIds: [ref.id] }, signal);
     if (own?.Associations?.length) {
-      const usual = (await list(ec2, inVpc(given(own.VpcId, 'VpcId')), signal)).find(
+      const defaultAcl = (await list(ec2, inVpc(given(own.VpcId, 'VpcId')), signal)).find(
         ({ IsDefault }) => IsDefault,
       );
-      await unlessGone(move(ec2, own.Associations, given(usual?.NetworkAclId, 'NetworkAclId'), signal));
+      await unlessGone(move(ec2, own.Associations, given(defaultAcl?.NetworkAclId, 'NetworkAclId'), signal));
     }
     await unlessGone(
       ec2.send(new DeleteNetworkAclCommand({ NetworkAclId: ref.id }), { abortSignal: signal }),
@@ -89,27 +92,28 @@ async function list(
 
 async function move(
   ec2: EC2Client,
-  places: readonly NetworkAclAssociation[],
+  associations: readonly NetworkAclAssociation[],
   NetworkAclId: string,
   abortSignal: AbortSignal,
 ) {
-  for (const { NetworkAclAssociationId: AssociationId } of places)
+  for (const { NetworkAclAssociationId: AssociationId } of associations)
     await ec2.send(new ReplaceNetworkAclAssociationCommand({ AssociationId, NetworkAclId }), { abortSignal });
 }
 
-const unjoined = ({ Associations = [] }: NetworkAcl, { subnetIds }: Plan): string[] =>
+const unassociatedSubnets = ({ Associations = [] }: NetworkAcl, { subnetIds }: Plan): string[] =>
   subnetIds.filter((id) => !Associations.some(({ SubnetId }) => SubnetId === id));
 
 const PROTOCOLS = { all: '-1', tcp: '6', udp: '17' };
-/** From this number on entries are EC2's own, which deny the rest. */
-const LAST = 32_767;
+/** Entries from this rule number on are EC2's built-in deny-all rules. */
+const FIRST_BUILT_IN_RULE = 32_767;
 
-const entriesOf = ({ Entries = [] }: NetworkAcl) => Entries.filter(({ RuleNumber = 0 }) => RuleNumber < LAST);
+const entriesOf = ({ Entries = [] }: NetworkAcl) =>
+  Entries.filter(({ RuleNumber = 0 }) => RuleNumber < FIRST_BUILT_IN_RULE);
 
 const planned = (plan: Plan) =>
-  (['ingress', 'egress'] as const).flatMap((way) =>
-    plan[way].map(({ action, cidr, protocol, ports: [From, To] = [0, 65_535] }, at) => ({
-      Egress: way === 'egress',
+  (['ingress', 'egress'] as const).flatMap((direction) =>
+    plan[direction].map(({ action, cidr, protocol, ports: [From, To] = [0, 65_535] }, at) => ({
+      Egress: direction === 'egress',
       RuleNumber: 100 * (at + 1),
       RuleAction: action,
       CidrBlock: cidr,
@@ -124,5 +128,5 @@ function textOf({ Egress, RuleNumber, RuleAction, Protocol, PortRange, CidrBlock
   return `${RuleNumber}: ${RuleAction} ${what} ${Egress ? 'to' : 'from'} ${CidrBlock}`;
 }
 
-const beyond = <E extends NetworkAclEntry>(some: readonly E[], others: readonly NetworkAclEntry[]): E[] =>
+const subtract = <E extends NetworkAclEntry>(some: readonly E[], others: readonly NetworkAclEntry[]): E[] =>
   some.filter((entry) => !others.map(textOf).includes(textOf(entry)));

@@ -26,7 +26,7 @@ import { byTags } from '../runtime/by-tags.ts';
 import { surveyed } from '../runtime/handler-context.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
-/** Associated with its subnets by `complete`, one call each. */
+/** Handler for route tables. `complete` associates the subnets, with one call each. */
 export function routeTableHandler({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'route-table'>, RefOf<'route-table'>> {
@@ -40,7 +40,7 @@ export function routeTableHandler({
       refOf: ({ RouteTableId }) => ({ id: given(RouteTableId, 'RouteTableId') }),
       compare: (table, plan: PlanOf<'route-table'>) => ({
         VPC: [table.VpcId, plan.vpcId],
-        'subnets beyond the plan': [subnetsOf(table).filter((id) => !plan.subnetIds.includes(id)), []],
+        'unplanned subnets': [subnetsOf(table).filter((id) => !plan.subnetIds.includes(id)), []],
       }),
       lacks: (table, { subnetIds }) => subnetIds.filter((id) => !subnetsOf(table).includes(id)),
     }),
@@ -83,10 +83,10 @@ const subnetsOf = (table: RouteTable): string[] =>
 
 type Plan = PlanOf<'route'>;
 
-/** A table has one route for a destination: table and destination are its natural name. */
+/** Handler for routes. A route is identified by its table and destination. */
 export const routeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'route'>> => ({
   async describe(plan, context) {
-    // A table may have a thousand routes: it is sent only where it has this one.
+    // A table can have a thousand routes, so filter to fetch it only if it contains this one.
     const only = { Filters: [{ Name: 'route.destination-cidr-block', Values: [plan.destination] }] };
     const command = new DescribeRouteTablesCommand({
       RouteTableIds: [plan.routeTableId],
@@ -131,12 +131,12 @@ export const routeHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<Pla
 
 const refOf = (plan: Plan) => ({ id: `${plan.routeTableId}/${plan.destination}` });
 
-/** A route to an instance's interface names both; the interface decides. */
+/** A route to an instance's network interface lists both ids; the interface id is the one to compare. */
 const targetOf = (route: Route): string | undefined =>
   route.NatGatewayId ?? route.NetworkInterfaceId ?? route.TransitGatewayId ?? route.GatewayId;
 
-/** Deleted ones are listed for an hour more. */
-const THERE: Filter = { Name: 'state', Values: ['pending', 'available', 'failed', 'deleting'] };
+/** Excludes deleted NAT gateways, which EC2 keeps listing for an hour. */
+const NOT_DELETED: Filter = { Name: 'state', Values: ['pending', 'available', 'failed', 'deleting'] };
 
 export function natGatewayHandler({
   ec2,
@@ -147,7 +147,7 @@ export function natGatewayHandler({
   };
   return {
     ...byTags({
-      list: (filters, signal) => list({ Filter: [...filters, THERE] }, signal),
+      list: (filters, signal) => list({ Filter: [...filters, NOT_DELETED] }, signal),
       refOf: ({ NatGatewayId }) => ({ id: given(NatGatewayId, 'NatGatewayId') }),
       compare: (gateway, plan: PlanOf<'nat-gateway'>) => ({
         subnet: [gateway.SubnetId, plan.subnetId],
@@ -178,10 +178,10 @@ export function natGatewayHandler({
       if (gateway?.State === 'available') return undefined;
       if (gateway && gateway.State !== 'pending') {
         const { State, FailureCode: code = 'no code', FailureMessage: why = 'no reason given' } = gateway;
-        const said = `Cannot use NAT gateway "${ref.id}": it is ${State}: ${code}: ${why}`;
-        throw new ZonewrightError('Broken', withRemedy(said, code), { details: { id: ref.id, code } });
+        const message = `Cannot use NAT gateway "${ref.id}": it is ${State}: ${code}: ${why}`;
+        throw new ZonewrightError('Broken', withRemedy(message, code), { details: { id: ref.id, code } });
       }
-      return `NAT gateway "${ref.id}" is ${gateway?.State ?? 'not seen yet'}`;
+      return `NAT gateway "${ref.id}" is ${gateway?.State ?? 'not visible yet'}`;
     },
   };
 }

@@ -24,7 +24,7 @@ import { given, lacking, tagAtCreation } from '../cloud/aws/tags.ts';
 import { byTags } from '../runtime/by-tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
-/** Its name is unique in its VPC, so a group of that name that bears other tags is found, too. */
+/** Handler for security groups. Names are unique per VPC, so a group is also found by name if its tags differ. */
 export function securityGroupHandler({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'security-group'>, RefOf<'security-group'>> {
@@ -58,16 +58,16 @@ export function securityGroupHandler({
       return { id: given(GroupId, 'GroupId') };
     },
 
-    /** EC2 lets a new group send everything everywhere; what a group may is said by its rules alone. */
+    /** Revokes the allow-all egress rule that EC2 adds to a new group, so only the planned rules apply. */
     async complete(ref, _plan, { signal }) {
       const [group] = await list({ GroupIds: [ref.id] }, signal);
-      // Not seen yet: revoked all the same, or the rule would stay.
+      // If the group is not visible yet, revoke anyway; otherwise the rule would remain.
       const isDefault = group === undefined || rulesOf(group).some(isDefaultEgress);
       if (isDefault) await unlessGone(revoke(ec2, ref.id, [DEFAULT_EGRESS], signal));
       return ref;
     },
 
-    /** Its rules go first: two groups that name each other could not be deleted in any order. */
+    /** Revokes the rules first, because two groups that reference each other cannot be deleted in any order. */
     async remove(ref, _plan, { signal }) {
       const [group] = await list({ GroupIds: [ref.id] }, signal);
       if (group) await unlessGone(revoke(ec2, ref.id, rulesOf(group), signal));
@@ -78,7 +78,7 @@ export function securityGroupHandler({
   };
 }
 
-/** Rules of ours are described; the one that EC2 makes is not. */
+/** Our rules have a description; EC2's default egress rule does not. */
 const isDefaultEgress = (rule: ReturnType<typeof rulesOf>[number]): boolean =>
   rule.direction === 'egress' &&
   rule.protocol === DEFAULT_EGRESS.protocol &&
@@ -88,30 +88,30 @@ const isDefaultEgress = (rule: ReturnType<typeof rulesOf>[number]): boolean =>
 
 type Plan = PlanOf<'security-group-rules'>;
 
-/** A group has one set of rules, so the group is their natural name. A rule beyond the plan is somebody else's. */
+/** Handler for all rules of a security group, identified by the group id. An unplanned rule counts as foreign. */
 export function securityGroupRulesHandler({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<Plan, RefOf<'security-group-rules'>> {
-  const rulesNow = async (groupId: string, signal: AbortSignal): Promise<Rule[]> => {
+  const currentRules = async (groupId: string, signal: AbortSignal): Promise<Rule[]> => {
     const command = new DescribeSecurityGroupsCommand({ GroupIds: [groupId] });
     const group = (await orAbsent(ec2.send(command, { abortSignal: signal })))?.SecurityGroups?.[0];
-    return group ? rulesOf(group).filter((rule) => !isOfController(group, rule)) : [];
+    return group ? rulesOf(group).filter((rule) => !isCloudControllerRule(group, rule)) : [];
   };
   const authorizeMissing = async (plan: Plan, signal: AbortSignal) => {
-    const there = new Set((await rulesNow(plan.groupId, signal)).map(ruleKey));
-    const missing = plannedRules(plan).filter((rule) => !there.has(ruleKey(rule)));
+    const existing = new Set((await currentRules(plan.groupId, signal)).map(ruleKey));
+    const missing = plannedRules(plan).filter((rule) => !existing.has(ruleKey(rule)));
     await authorize(ec2, plan.groupId, missing, signal);
     return { id: plan.groupId };
   };
   return {
     async describe(plan, { signal }) {
-      const rules = await rulesNow(plan.groupId, signal);
+      const rules = await currentRules(plan.groupId, signal);
       if (rules.length === 0) return [];
       const planned = new Set(plannedRules(plan).map(ruleKey));
       const unplanned = rules.map(ruleKey).filter((key) => !planned.has(key));
       const mismatch = unplanned.map((key) => `rule "${key}" is not planned`);
-      const there = new Set(rules.map(ruleKey));
-      const lacks = [...planned].filter((key) => !there.has(key)).map((key) => `rule "${key}"`);
+      const existing = new Set(rules.map(ruleKey));
+      const lacks = [...planned].filter((key) => !existing.has(key)).map((key) => `rule "${key}"`);
       return [
         { ref: { id: plan.groupId }, owned: mismatch.length === 0, attempt: 0, mismatch, ...lacking(lacks) },
       ];
@@ -122,22 +122,24 @@ export function securityGroupRulesHandler({
       return { id: plan.groupId };
     },
 
-    /** Incoming and outgoing rules are two calls, so a crash leaves one half. */
+    /** Ingress and egress rules take separate calls, so a crash can leave one direction missing. */
     complete: (_ref, plan, { signal }) => authorizeMissing(plan, signal),
 
-    /** New rules first: a peer that is let in by other words is never shut out. */
+    /** Adds new rules before revoking old ones, so a peer whose rule is rewritten never loses access. */
     async amend(ref, plan, former, { signal }) {
       await authorizeMissing(plan, signal);
-      const going = new Set(former.flatMap(plannedRules).map(ruleKey));
-      for (const rule of plannedRules(plan)) going.delete(ruleKey(rule));
-      const rules = (await rulesNow(ref.id, signal)).filter((rule) => going.has(ruleKey(rule)));
+      const obsolete = new Set(former.flatMap(plannedRules).map(ruleKey));
+      for (const rule of plannedRules(plan)) obsolete.delete(ruleKey(rule));
+      const rules = (await currentRules(ref.id, signal)).filter((rule) => obsolete.has(ruleKey(rule)));
       await unlessGone(revoke(ec2, ref.id, rules, signal));
       return ref;
     },
 
     async remove(ref, plan, { signal }) {
       const planned = plan && new Set(plannedRules(plan).map(ruleKey));
-      const rules = (await rulesNow(ref.id, signal)).filter((rule) => planned?.has(ruleKey(rule)) ?? true);
+      const rules = (await currentRules(ref.id, signal)).filter(
+        (rule) => planned?.has(ruleKey(rule)) ?? true,
+      );
       await unlessGone(revoke(ec2, ref.id, rules, signal));
     },
 
@@ -150,7 +152,7 @@ const plannedRules = (plan: Plan): Rule[] => [
   ...plan.egress.map((rule) => ({ ...rule, direction: 'egress' as const })),
 ];
 
-/** A cloud controller opens the ports of its load balancers in the group that it was given for that. */
-const isOfController = ({ Tags = [] }: SecurityGroup, { description = '' }: Rule): boolean =>
+/** Recognizes the rules that the Kubernetes cloud controller adds for load balancers to a cluster-tagged group. */
+const isCloudControllerRule = ({ Tags = [] }: SecurityGroup, { description = '' }: Rule): boolean =>
   description.startsWith('kubernetes.io/rule/nlb/') &&
   Tags.some(({ Key }) => Key?.startsWith(clusterTag('')));

@@ -46,7 +46,7 @@ export const vpcHandler = ({ ec2 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanO
     return { id: given(Vpc?.VpcId, 'VpcId') };
   },
 
-  /** EC2 changes one attribute a call; resolving is on by default, names are not. */
+  /** Enables DNS hostnames, which takes a separate call. DNS resolution is enabled by default. */
   async complete(ref, _plan, { signal }) {
     const command = new ModifyVpcAttributeCommand({ VpcId: ref.id, EnableDnsHostnames: { Value: true } });
     await ec2.send(command, { abortSignal: signal });
@@ -91,11 +91,11 @@ export const subnetHandler = ({
   async complete(ref, { reserved }, { signal: abortSignal }) {
     if (reserved === undefined) return ref;
     const SubnetId = ref.id;
-    const { SubnetIpv4CidrReservations: there = [] } = await ec2.send(
+    const { SubnetIpv4CidrReservations: existing = [] } = await ec2.send(
       new GetSubnetCidrReservationsCommand({ SubnetId }),
       { abortSignal },
     );
-    for (const Cidr of reserved.filter((one) => !there.some((each) => each.Cidr === one)))
+    for (const Cidr of reserved.filter((one) => !existing.some((each) => each.Cidr === one)))
       await ec2.send(
         new CreateSubnetCidrReservationCommand({ SubnetId, Cidr, ReservationType: 'explicit' }),
         { abortSignal },
@@ -110,7 +110,7 @@ export const subnetHandler = ({
   },
 });
 
-/** Attached to its VPC by `complete`, since EC2 creates it loose. */
+/** Handler for internet gateways. EC2 creates them detached; `complete` attaches the gateway to its VPC. */
 export function internetGatewayHandler({
   ec2,
 }: Pick<Clients, 'ec2'>): ResourceHandler<PlanOf<'internet-gateway'>, RefOf<'internet-gateway'>> {
@@ -162,7 +162,7 @@ export function internetGatewayHandler({
 
 const vpcOf = (gateway: InternetGateway): string | undefined => gateway.Attachments?.[0]?.VpcId;
 
-/** Of all partitions; only interface endpoints have other names in some. */
+/** This name is the same in all partitions. Only interface endpoints have partition-specific names. */
 const serviceOf = ({ region }: PlanOf<'s3-endpoint'>): string => `com.amazonaws.${region}.s3`;
 
 export const s3EndpointHandler = ({
@@ -196,7 +196,7 @@ export const s3EndpointHandler = ({
     return { id: given(VpcEndpoint?.VpcEndpointId, 'VpcEndpointId') };
   },
 
-  /** EC2 answers with what it refused instead of refusing the request. */
+  /** EC2 reports failures in the `Unsuccessful` list of the response instead of failing the request. */
   async remove(ref, _plan, { signal }) {
     const command = new DeleteVpcEndpointsCommand({ VpcEndpointIds: [ref.id] });
     const { Unsuccessful = [] } = (await orAbsent(ec2.send(command, { abortSignal: signal }))) ?? {};

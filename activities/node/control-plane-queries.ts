@@ -14,20 +14,20 @@ export interface ApiServerCheck {
 }
 
 export interface ComponentsCheck {
-  /** The director on which they must lead: a restored etcd has the leases of those who led when it was backed up. */
+  /** The director that must hold the leases. A restored etcd still contains the leases of the former leaders. */
   readonly instanceId?: string;
 }
 
 export interface NodeCheck {
-  /** Name of the Node object; without it the node is looked for by its provider id. */
+  /** Name of the Node object. If omitted, the node is found by its provider id. */
   readonly node?: string;
   readonly instanceId: string;
 }
 
 export const kubernetesQueries = (access: KubernetesAccess) => ({
   /**
-   * Waits until the API server says of itself that it is ready; names the parts that are not. With an address it is
-   * that director's, past the proxy.
+   * Waits until the API server's `/readyz` passes, and reports the failing checks until then.
+   * If `address` is given, queries that director directly instead of going through the proxy.
    */
   'apiserver.ready': asActivity('check the API server', async ({ address }: ApiServerCheck) => {
     const server = address === undefined ? access.server : `https://${address}:6443`;
@@ -37,15 +37,15 @@ export const kubernetesQueries = (access: KubernetesAccess) => ({
       Context.current().cancellationSignal,
     );
     if (status === 401)
-      throw new ZonewrightError('CloudRefused', 'Cannot check the API server: it answers 401');
-    // One that has just started answers 403 until it has read who may do what.
+      throw new ZonewrightError('CloudRefused', 'Cannot check the API server: it returned HTTP 401');
+    // An API server that has just started returns 403 until it has loaded its RBAC rules.
     const failed = body.split('\n').filter((line) => line.startsWith('[-]'));
     if (status === 200 && failed.length === 0) return { server };
-    const because = failed.length > 0 ? failed.join('; ') : `it answers ${status}`;
+    const because = failed.length > 0 ? failed.join('; ') : `it returned HTTP ${status}`;
     throw new NotYet(`waiting until the API server is ready: ${because}`, DELAY_MS, { failed });
   }),
 
-  /** Waits until controller manager and scheduler have a leader that is alive. */
+  /** Waits until the controller manager and the scheduler each have a live leader. */
   'components.ready': asActivity('check the control plane', async ({ instanceId = '' }: ComponentsCheck) => {
     const { coordination } = connectKubernetes(access, Context.current().cancellationSignal);
     const leaders = await Promise.all(
@@ -54,13 +54,13 @@ export const kubernetesQueries = (access: KubernetesAccess) => ({
         return { name, holder: await leaderOf(read) };
       }),
     );
-    // A leader calls itself by its hostname, which begins with the id of its instance.
+    // The holder identity starts with the leader's hostname, which starts with its instance id.
     const dead = leaders.filter(({ holder }) => !holder?.startsWith(instanceId)).map(({ name }) => name);
     if (dead.length > 0) throw new NotYet(`waiting for a leader of ${dead.join(', ')}`, DELAY_MS, { dead });
     return Object.fromEntries(leaders.map(({ name, holder }) => [name, holder]));
   }),
 
-  /** Waits until the node of this very instance is ready. */
+  /** Waits until the instance's node is ready. Fails if the node name belongs to a different instance. */
   'node.ready': asActivity('check node', async ({ node: name, instanceId }: NodeCheck) => {
     const { core } = connectKubernetes(access, Context.current().cancellationSignal);
     const node =
@@ -71,7 +71,7 @@ export const kubernetesQueries = (access: KubernetesAccess) => ({
     if (instanceOf(node) !== instanceId) {
       throw new ZonewrightError(
         'GateFailed',
-        `Node "${node.metadata?.name}" is of instance "${instanceOf(node) ?? 'none'}", expected "${instanceId}"`,
+        `Node "${node.metadata?.name}" belongs to instance "${instanceOf(node) ?? 'none'}", expected "${instanceId}"`,
       );
     }
     const because = unreadiness(node);
@@ -81,18 +81,18 @@ export const kubernetesQueries = (access: KubernetesAccess) => ({
   }),
 });
 
-/** Leaders renew theirs every 2 s and lose it after 15 s. */
+/** A lease renewed within this time is considered live. Leaders lose their lease after 15 s without renewal. */
 const FRESH_MS = 30_000;
-/** A leader renews its lease every two seconds. */
+/** How long to wait for a renewal. Leaders renew every 2 s. */
 const RENEWED_MS = 2_500;
 
 const renewedAt = (lease: V1Lease | undefined): number => new Date(lease?.spec?.renewTime ?? 0).getTime();
-/** A leader that steps down writes the time and no name. */
+/** A leader that steps down updates the renew time and clears the holder identity. */
 const holderOf = (lease: V1Lease | undefined): string | undefined => lease?.spec?.holderIdentity || undefined;
 
 /**
- * Who holds a lease and is alive; `undefined` where nobody is. Its time is that of another machine: where it is far from ours, a
- * renewal is waited for, which may be a successor's.
+ * Returns the live holder of a Kubernetes lease, or `undefined` if there is none. The renew time comes from another
+ * machine's clock, so if it is far from ours, this waits for the next renewal, which may come from a new leader.
  */
 export async function leaderOf(read: () => Promise<V1Lease | undefined>): Promise<string | undefined> {
   const lease = await read();

@@ -36,39 +36,40 @@ import type { Routing } from '../service/routing.ts';
 import { routingOf } from '../service/current-routing.ts';
 
 export interface Drain extends NodePlan, Leave {
-  /** The very Node object that was looked at first. */
+  /** UID of the Node object when the operation first read it. */
   readonly uid: string;
-  /** Since when the node takes no new pods, ISO 8601. */
+  /** When the node was cordoned, ISO 8601. */
   readonly cordonedAt: string;
-  /** What the caller knows already: it is answered when something else is so. Without it, it is answered at once. */
+  /** The state that the caller last saw. The activity returns when it changes, or immediately if this is omitted. */
   readonly known?: { readonly ready: boolean; readonly blocked: string };
 }
 
 export interface Drained {
-  /** `empty`: nothing is left to move. `gone`: the node itself is. `left`: some pods are still there. */
+  /** `empty`: no pods are left to evict. `gone`: the node no longer exists. `left`: some pods remain. */
   readonly state: 'empty' | 'gone' | 'left';
   readonly ready: boolean;
   readonly blocked: readonly Blocked[];
-  /** Until when pods that are on their way may take, ISO 8601: each as long as it was promised. */
+  /** When the last grace or drain period of the terminating pods ends, ISO 8601. */
   readonly until?: string;
 }
 
 const DELAY_MS = 1_000;
 
 /**
- * What blocks changes with each pod that goes, and each answer makes the caller's history longer. In between, the reason
- * of the wait says it.
+ * Minimum time before returning a changed list of blocked pods. The list changes with every eviction, and each
+ * result grows the workflow history. In between, the wait reason shows the current list.
  */
-const NEWS_MS = 20_000;
-const isDue = (): boolean => ageMs() >= NEWS_MS;
+const REPORT_INTERVAL_MS = 20_000;
+const isDue = (): boolean => ageMs() >= REPORT_INTERVAL_MS;
 
 /**
- * A kubelet says so some seconds after the pod is gone. Where its machine ends before that, Kubernetes waits six minutes until it
- * gives the volume to another.
+ * Waits until the kubelet reports all volumes unmounted, a few seconds after the pods are gone. If the machine is
+ * terminated earlier, Kubernetes waits six minutes before attaching the volumes to another node.
  *
- * @param staying pods that go with the machine: which volumes are theirs is not told
+ * @param staying pods that are not evicted. If one has a volume claim, the check is skipped, because the node status
+ *   does not show which pod uses a volume.
  */
-function mustHaveUnmounted({ metadata, status }: V1Node, staying: readonly V1Pod[]): void {
+function requireUnmounted({ metadata, status }: V1Node, staying: readonly V1Pod[]): void {
   const volumes = staying.filter((pod) => !hasEnded(podView(pod))).flatMap(({ spec }) => spec?.volumes ?? []);
   const used = status?.volumesInUse ?? [];
   if (used.length === 0 || volumes.some((one) => one.persistentVolumeClaim ?? one.ephemeral)) return;
@@ -77,8 +78,8 @@ function mustHaveUnmounted({ metadata, status }: V1Node, staying: readonly V1Pod
 
 export const nodeMutations = (access: ServicesAccess) => ({
   /**
-   * Moves what must go from a node: each pod as far as its budgets, its routers and its own time to end allow. Waits as
-   * long as nothing changes; answers when the node is empty or gone, and now and then when other pods than known are blocked.
+   * Evicts pods from a node, respecting disruption budgets, router connection draining and grace periods.
+   * Returns when the node is empty or gone, when its readiness changes, or (rate-limited) when the blocked pods change.
    */
   'node.drain': asActivity('drain the node', async (drain: Drain): Promise<Drained> => {
     const signal = Context.current().cancellationSignal;
@@ -91,8 +92,8 @@ export const nodeMutations = (access: ServicesAccess) => ({
       return mustGo(view) && !cameLater(view, drain.cordonedAt);
     });
     if (pods.length === 0) {
-      // Without `known` the time of the drain is over.
-      if (ready && drain.known !== undefined) mustHaveUnmounted(node, all);
+      // The caller omits `known` once the drain has timed out.
+      if (ready && drain.known !== undefined) requireUnmounted(node, all);
       return { state: 'empty', ready, blocked: [] };
     }
     const left = await moveOn(access, pods, drain, signal);
@@ -102,8 +103,8 @@ export const nodeMutations = (access: ServicesAccess) => ({
       .toSorted()
       .at(-1);
     const { known } = drain;
-    const isNews = known === undefined || (blockedKey(blocked) !== known.blocked && isDue());
-    if (isNews || ready !== known.ready)
+    const hasChanged = known === undefined || (blockedKey(blocked) !== known.blocked && isDue());
+    if (hasChanged || ready !== known.ready)
       return { state: 'left', ready, blocked, ...(until === undefined ? {} : { until }) };
     const why = [
       ...(until === undefined ? [] : [`some may take until ${moment(until)}`]),
@@ -119,61 +120,61 @@ export const nodeMutations = (access: ServicesAccess) => ({
   }),
 });
 
-/** What became of a pod that was asked to go; nothing when it is gone. */
+/** Status of a pod after an eviction request. Empty if the pod is gone. */
 export interface Left {
   readonly blocked?: Blocked;
-  /** Until when it may take to finish what it does, ISO 8601. */
+  /** When the pod's grace or drain period ends, ISO 8601. */
   readonly until?: string;
-  /** How long the API server, which has too much to do, wants to be left alone. */
+  /** The Retry-After delay requested by an overloaded API server. */
   readonly pauseMs?: number;
 }
 
 export interface Leave {
-  /** Under whose name instances of services are withdrawn. */
+  /** Id of the operation, recorded on the service instances that it deregisters. */
   readonly operation: string;
-  /** Deletes pods instead of evicting them: no budget is asked. */
+  /** Deletes pods instead of evicting them, which bypasses disruption budgets. */
   readonly skipBudgets?: boolean;
 }
 
-/** The API server tries for ten seconds by itself when many pods of one budget are evicted; webhooks may take thirty. */
-const ANSWER_MS = 40_000;
+/** The API server retries for 10 s when many pods of one budget are evicted at once, and webhooks can take 30 s. */
+const REQUEST_TIMEOUT_MS = 40_000;
 
-/** Each pod one step further on its way out, side by side: what one of them meets keeps no other. */
+/** Advances every pod by one step towards eviction, in parallel. A blocked pod does not hold up the others. */
 export async function moveOn(
   access: ServicesAccess,
   pods: readonly V1Pod[],
-  leave: Leave,
+  options: Leave,
   signal: AbortSignal,
 ): Promise<readonly Left[]> {
   const cluster = connectKubernetes(
     access.kubernetes,
-    AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)]),
+    AbortSignal.any([signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]),
   );
   const budgets = await budgetsOfZone(cluster);
-  const mayGo = await instancesThatMayGo(cluster, access, pods, budgets, leave);
+  const deregister = await prepareDeregistration(cluster, access, pods, budgets, options);
   return Promise.all(
     pods.map(async (pod) => {
       const view = podView(pod);
       try {
-        if (view.endsBy !== undefined) return ending(view, view.endsBy);
-        return (await mayGo(pod, view)) ?? (await ask(cluster, pod, leave));
+        if (view.endsBy !== undefined) return terminatingStatus(view, view.endsBy);
+        return (await deregister(pod, view)) ?? (await evict(cluster, pod, options));
       } catch (error) {
         signal.throwIfAborted();
-        return refused(view, budgets, error);
+        return refusedStatus(view, budgets, error);
       }
     }),
   );
 }
 
-function ending(view: PodView, endsBy: string): Left {
+function terminatingStatus(view: PodView, endsBy: string): Left {
   const blocked = overdue(view, temporalNow());
   return blocked === undefined ? { until: endsUntil(endsBy) } : { blocked };
 }
 
-/** Asks a pod to end, within the time that it has for that. */
-async function ask({ core }: Cluster, pod: V1Pod, { skipBudgets }: Leave): Promise<Left> {
+/** Evicts or deletes a pod, with its normal grace period. */
+async function evict({ core }: Cluster, pod: V1Pod, { skipBudgets }: Leave): Promise<Left> {
   const { namespace, name, uid } = nameOf(pod);
-  // Another pod may have its name by now.
+  // The name may have been reused by a new pod.
   const preconditions = { uid };
   if (skipBudgets === true) await core.deleteNamespacedPod({ name, namespace, body: { preconditions } });
   else {
@@ -184,10 +185,10 @@ async function ask({ core }: Cluster, pod: V1Pod, { skipBudgets }: Leave): Promi
   return { until: endsUntil(new Date(Date.now() + graceMs).toISOString()) };
 }
 
-/** Whatever is answered is a reason to tell, and to ask again: budgets, webhooks, namespaces and quotas change. */
-function refused(view: PodView, budgets: readonly BudgetView[], error: unknown): Left {
+/** Treats any error as a reason to report and retry, because budgets, webhooks, namespaces and quotas can change. */
+function refusedStatus(view: PodView, budgets: readonly BudgetView[], error: unknown): Left {
   if (kubernetesStatus(error) === 404) return {};
-  // The API server does not name the budgets if there are several, and that of 1.34 does not say that one failed to sync.
+  // The API server does not name the budgets if several match, and version 1.34 does not report a failed budget sync.
   const own = budgetsOf(view, budgets);
   const hasFailedSync = kubernetesStatus(error) === 429 && own[0]?.failure !== undefined;
   const because = own.length > 1 || hasFailedSync ? refusedBy(view, budgets) : undefined;
@@ -195,19 +196,22 @@ function refused(view: PodView, budgets: readonly BudgetView[], error: unknown):
   return { blocked, pauseMs: retryAfterMs(error) };
 }
 
-/** Instances of services are let go by their routers first. The answer says what one of them waits for, if anything. */
-async function instancesThatMayGo(
+/**
+ * Service instances must be deregistered and drained before eviction. Returns a function that advances one pod
+ * through that process and returns what it is waiting for, or `undefined` if it can be evicted.
+ */
+async function prepareDeregistration(
   cluster: Cluster,
   access: ServicesAccess,
   pods: readonly V1Pod[],
   budgets: readonly BudgetView[],
   { operation, skipBudgets }: Leave,
 ): Promise<(pod: V1Pod, view: PodView) => Promise<Left | undefined>> {
-  const announced = pods
+  const registered = pods
     .map(podView)
     .filter(({ service, withdrawn, endsBy }) => service !== undefined && !withdrawn && endsBy === undefined);
-  const instances = announced.length === 0 ? [] : (await instancesOfZone(cluster)).map(podView);
-  const steps = planWithdrawals(announced, instances, budgets, skipBudgets === true);
+  const instances = registered.length === 0 ? [] : (await instancesOfZone(cluster)).map(podView);
+  const steps = planWithdrawals(registered, instances, budgets, skipBudgets === true);
   const routings = new Map<string, Promise<Routing>>();
   const readOnce = (service: string): Promise<Routing> => {
     const routing = routings.get(service) ?? routingOf(access, service);
@@ -217,16 +221,16 @@ async function instancesThatMayGo(
   return async (pod, { uid, service }) => {
     const step = steps.get(uid);
     if (service === undefined || step === 'evict') return undefined;
-    if (step === undefined) return served(cluster, pod, await readOnce(service));
+    if (step === undefined) return drainStatus(cluster, pod, await readOnce(service));
     if (step !== 'withdraw') return { blocked: step };
     await withdrawPod(cluster, nameOf(pod), operation);
-    return byRouters(pod, 'it has just been withdrawn');
+    return blockedByRouters(pod, 'it has just been deregistered');
   };
 }
 
-/** Whether a withdrawn instance may still be sent requests, or answers some; `undefined` when nobody needs it. */
-async function served(cluster: Cluster, pod: V1Pod, routing: Routing): Promise<Left | undefined> {
-  // Nobody routes a service without a definition.
+/** Checks whether a deregistered instance can still receive or is serving requests. Returns `undefined` if not. */
+async function drainStatus(cluster: Cluster, pod: V1Pod, routing: Routing): Promise<Left | undefined> {
+  // A service without a definition is not routed.
   if (routing.definition === undefined) return undefined;
   const { labels = {}, annotations = {} } = pod.metadata ?? {};
   const known = annotations[UNROUTED];
@@ -234,9 +238,9 @@ async function served(cluster: Cluster, pod: V1Pod, routing: Routing): Promise<L
   const { because, note, until } = draining(routing, [number], known, routing.definition.drainSeconds);
   if (note !== known) await annotatePod(cluster, nameOf(pod), { [UNROUTED]: note ?? null });
   if (because === undefined) return undefined;
-  return until === undefined ? byRouters(pod, because) : { until };
+  return until === undefined ? blockedByRouters(pod, because) : { until };
 }
 
-const byRouters = (pod: V1Pod, because: string): Left => ({
+const blockedByRouters = (pod: V1Pod, because: string): Left => ({
   blocked: { pod: podView(pod).pod, by: 'routers', because },
 });

@@ -26,7 +26,7 @@ import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.
 
 type Plan = PlanOf<'node'>;
 
-/** The kubelet makes it, so making it is waiting for it: for that of this very instance, by its provider id. */
+/** Handler for a Node object. The kubelet creates it, so `create` waits for a node with the right provider id. */
 export const nodeHandler = (
   access: KubernetesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
@@ -51,16 +51,16 @@ export const nodeHandler = (
   leftovers: 'with its parent',
 });
 
-type PlanInNodeAdmission = PlanOf<'node-admission'>;
+type AdmissionPlan = PlanOf<'node-admission'>;
 
 /**
- * Labels first, then the taint off, in one patch. A node is admitted when the taint is gone; only the node of this
- * very instance is: its provider id ends with the instance's id.
+ * Handler that admits a node: one patch adds its labels and removes the joining taint.
+ * It only applies to the node whose provider id ends with the planned instance id.
  */
 export function nodeAdmissionHandler(
   access: KubernetesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
-): ResourceHandler<PlanInNodeAdmission, RefOf<'node-admission'>> {
+): ResourceHandler<AdmissionPlan, RefOf<'node-admission'>> {
   return {
     async describe(plan, { signal }) {
       const node = await readNode(access, plan.node, signal);
@@ -76,7 +76,7 @@ export function nodeAdmissionHandler(
       if (because !== undefined)
         throw new NotYet(`waiting for node "${plan.node}" to be ready: ${because}`, pollMs);
       const own = carriesPods(plan.labels) ? [] : [{ key: NO_PODS, effect: 'NoSchedule' }];
-      await patchNode(access, node, { labels: plan.labels, taints: [...othersOf(node), ...own] }, signal);
+      await patchNode(access, node, { labels: plan.labels, taints: [...otherTaints(node), ...own] }, signal);
       return { id: uidOf(node) };
     },
 
@@ -85,12 +85,12 @@ export function nodeAdmissionHandler(
       return ref;
     },
 
-    /** Back to how it registered: it takes no new work. A node that is gone has nothing to take back. */
+    /** Removes the labels and restores the joining taint. Does nothing if the node is gone. */
     async remove(_ref, plan, { signal }) {
       const node = plan && (await readNode(access, plan.node, signal));
       if (!plan || !node || instanceOf(node) !== plan.instanceId) return;
       const labels = Object.fromEntries(Object.keys(plan.labels).map((key) => [key, null]));
-      const taints = [...othersOf(node), { key: JOINING_TAINT, effect: 'NoSchedule' }];
+      const taints = [...otherTaints(node), { key: JOINING_TAINT, effect: 'NoSchedule' }];
       await patchNode(access, node, { labels, taints }, signal);
     },
 
@@ -98,45 +98,48 @@ export function nodeAdmissionHandler(
   };
 }
 
-const othersOf = (node: V1Node): V1Taint[] =>
+const otherTaints = (node: V1Node): V1Taint[] =>
   (node.spec?.taints ?? []).filter(({ key }) => key !== JOINING_TAINT && key !== NO_PODS);
 
-const isAdmitted = (plan: PlanInNodeAdmission, node: V1Node): boolean =>
+const isAdmitted = (plan: AdmissionPlan, node: V1Node): boolean =>
   !node.spec?.taints?.some(({ key }) => key === JOINING_TAINT) &&
   Object.entries(plan.labels).every(([key, value]) => node.metadata?.labels?.[key] === value);
 
-type PlanInNodeCordon = PlanOf<'node-cordon'>;
+type CordonPlan = PlanOf<'node-cordon'>;
 
-/** Written instead of the operation alone where somebody had cordoned the node before: it stays cordoned after an undo. */
-const BEFORE = ' (it was cordoned before)';
+/** Annotation suffix for a node that was already cordoned before the operation. The undo leaves it cordoned. */
+const ALREADY_CORDONED = ' (it was cordoned before)';
 
-/** Who steps in for the node: `Successors` as JSON. */
+/** Annotation that lists the nodes taking over this node's services: `Successors` as JSON. */
 const SUCCESSORS = 'zonewright.dev/successors';
 const successorsIn = ({ metadata }: V1Node): Successors =>
   JSON.parse(metadata?.annotations?.[SUCCESSORS] ?? '{}') as Successors;
 
-/** Who cordoned a node is written beside it in the same patch, so that only its own operation uncordons it.
- * Services that are placed on the node are given another, where its pods can go. */
+/**
+ * Handler that cordons a node. The same patch records the operation, so only that operation uncordons it.
+ * Services placed on the node are assigned a successor node for their pods to move to.
+ */
 export const nodeCordonHandler = (
   access: KubernetesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
-): ResourceHandler<PlanInNodeCordon, RefOf<'node-cordon'>> => ({
+): ResourceHandler<CordonPlan, RefOf<'node-cordon'>> => ({
   async describe(plan, { owner, signal }) {
     const node = await readNodeOf(access, plan, signal);
     const by = node?.metadata?.annotations?.[CORDONED_BY];
-    if (!node || by?.replace(BEFORE, '') !== owner.operation) return [];
+    if (!node || by?.replace(ALREADY_CORDONED, '') !== owner.operation) return [];
     return [{ ref: { id: uidOf(node) }, owned: true, attempt: 0, mismatch: [] }];
   },
 
   async create(plan, { owner, signal }) {
     const node = await readNodeOf(access, plan, signal);
     if (!node) throw new NotYet(`waiting for node "${plan.node}" of instance "${plan.instanceId}"`, pollMs);
-    // What an operation that was killed has left is no wish of a person.
+    // A cordon left behind by a terminated operation does not count as a user's cordon.
     const left = node.metadata?.annotations?.[CORDONED_BY];
-    const before = node.spec?.unschedulable === true && (left === undefined || left.endsWith(BEFORE));
+    const before =
+      node.spec?.unschedulable === true && (left === undefined || left.endsWith(ALREADY_CORDONED));
     const annotations = {
-      [CORDONED_BY]: `${owner.operation}${before ? BEFORE : ''}`,
-      // Those of an operation that was killed step in still.
+      [CORDONED_BY]: `${owner.operation}${before ? ALREADY_CORDONED : ''}`,
+      // Keep the successors that a terminated operation chose.
       [SUCCESSORS]:
         node.metadata?.annotations?.[SUCCESSORS] ??
         JSON.stringify(await successorsOf(connectKubernetes(access, signal), node)),
@@ -154,7 +157,7 @@ export const nodeCordonHandler = (
   async remove(ref, plan, { signal }) {
     const node = plan && (await readNodeOf(access, plan, signal));
     if (!node || uidOf(node) !== ref.id) return;
-    const before = node.metadata?.annotations?.[CORDONED_BY]?.endsWith(BEFORE) ?? false;
+    const before = node.metadata?.annotations?.[CORDONED_BY]?.endsWith(ALREADY_CORDONED) ?? false;
     await labelSuccessors(connectKubernetes(access, signal), node, successorsIn(node), false);
     await patchNode(
       access,
@@ -171,8 +174,8 @@ export const nodeCordonHandler = (
 });
 
 /**
- * What a node is labelled with says whether it is done. It is one patch, which the API server refuses when somebody wrote
- * the node since it was read: labels that are no longer as they were found are neither written over nor taken back.
+ * Handler that sets node labels. The patch is conditional on the resource version, so labels that were changed
+ * outside the operation are neither overwritten nor reverted.
  */
 export const nodeLabelsHandler = (
   access: KubernetesAccess,
@@ -183,7 +186,7 @@ export const nodeLabelsHandler = (
     const now = node && labelsOn(node, Object.keys(plan.labels));
     if (!now || isDeepStrictEqual(now, plan.before)) return [];
     const owned = isDeepStrictEqual(now, plan.labels);
-    const mismatch = owned ? [] : [`somebody else has labelled it: ${JSON.stringify(now)}`];
+    const mismatch = owned ? [] : [`its labels were changed outside this operation: ${JSON.stringify(now)}`];
     return [{ ref: { id: uidOf(node) }, owned, attempt: 0, mismatch }];
   },
 
@@ -203,13 +206,16 @@ export const nodeLabelsHandler = (
   leftovers: 'with its parent',
 });
 
-type PlanInNodeOutOfService = PlanOf<'node-out-of-service'>;
+type OutOfServicePlan = PlanOf<'node-out-of-service'>;
 
-/** Says that a machine is off: only then may numbered pods and their volumes be taken away from it. */
+/**
+ * Handler for the out-of-service taint, which tells Kubernetes that the machine is off.
+ * Only then can StatefulSet pods and their volumes move to another node.
+ */
 export const nodeOutOfServiceHandler = (
   access: KubernetesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
-): ResourceHandler<PlanInNodeOutOfService, RefOf<'node-out-of-service'>> => ({
+): ResourceHandler<OutOfServicePlan, RefOf<'node-out-of-service'>> => ({
   async describe(plan, { signal }) {
     const node = await readNodeOf(access, plan, signal);
     if (!node?.spec?.taints?.some(({ key }) => key === OUT_OF_SERVICE)) return [];
@@ -234,22 +240,22 @@ export const nodeOutOfServiceHandler = (
   leftovers: 'with its parent',
 });
 
-type PlanInNodeWithdrawal = PlanOf<'node-withdrawal'>;
+type DeregistrationPlan = PlanOf<'node-withdrawal'>;
 
 /**
- * Instances of a node that are announced no more. The drain withdraws each when its turn comes, under the operation's
- * name; what it withdrew and has not evicted is announced again here.
+ * Provides the undo for service instances that a drain deregisters. `node.drain` annotates each with the operation id;
+ * `remove` registers those again that have not been evicted.
  */
 export const nodeWithdrawalHandler = (
   access: KubernetesAccess,
-): ResourceHandler<PlanInNodeWithdrawal, RefOf<'node-withdrawal'>> => {
-  const withdrawnBy = async (node: string, operation: string, signal: AbortSignal) =>
+): ResourceHandler<DeregistrationPlan, RefOf<'node-withdrawal'>> => {
+  const deregisteredBy = async (node: string, operation: string, signal: AbortSignal) =>
     (await podsOn(connectKubernetes(access, signal), node)).filter(
       ({ metadata }) => metadata?.annotations?.[WITHDRAWN_ANNOTATION] === operation,
     );
   return {
     async describe(plan, { owner, signal }) {
-      const mine = await withdrawnBy(plan.node, owner.operation, signal);
+      const mine = await deregisteredBy(plan.node, owner.operation, signal);
       return mine.length > 0
         ? [{ ref: { id: plan.node, by: owner.operation }, owned: true, attempt: 0, mismatch: [] }]
         : [];
@@ -259,7 +265,7 @@ export const nodeWithdrawalHandler = (
 
     async remove(ref, _plan, { signal }) {
       const cluster = connectKubernetes(access, signal);
-      const mine = await withdrawnBy(ref.id, ref.by, signal);
+      const mine = await deregisteredBy(ref.id, ref.by, signal);
       await Promise.all(mine.map((pod) => withdrawPod(cluster, nameOf(pod), null)));
     },
 

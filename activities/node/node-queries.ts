@@ -19,10 +19,10 @@ import { asActivity } from '../runtime/failures.ts';
 import { temporalNow } from '../runtime/clock.ts';
 
 export interface NodeSeen extends NodeLoad {
-  /** Uid of the Node object; absent where Kubernetes knows no node of this instance. */
+  /** UID of the Node object. Absent if the instance has no node. */
   readonly uid?: string;
   readonly ready: boolean;
-  /** True when it was cordoned before. */
+  /** True if the node is already cordoned. */
   readonly cordoned: boolean;
 }
 
@@ -32,8 +32,8 @@ export const nodeQueries = (access: KubernetesAccess) => {
   const signalOf = () => Context.current().cancellationSignal;
   const cluster = () => connectKubernetes(access, signalOf());
   return {
-    /** What a node carries, and which disruption budgets will keep it there. */
-    'node.look': asActivity('look at the node', async (plan: NodePlan): Promise<NodeSeen> => {
+    /** Returns a node's status, its pods, and the disruption budgets that would block a drain. */
+    'node.look': asActivity('describe the node', async (plan: NodePlan): Promise<NodeSeen> => {
       const [node, pods, budgets] = await Promise.all([
         readNodeOf(access, plan, signalOf()),
         podsOn(cluster(), plan.node),
@@ -47,9 +47,9 @@ export const nodeQueries = (access: KubernetesAccess) => {
       };
     }),
 
-    /** Some labels of a node as they are now; waits for the node where there is none. */
+    /** Returns the current values of the given node labels. Waits for the node if it does not exist yet. */
     'node.labels': asActivity(
-      'look at the labels',
+      'read the node labels',
       async ({ keys, ...plan }: NodePlan & { readonly keys: readonly string[] }) => {
         const node = await readNodeOf(access, plan, signalOf());
         if (node) return labelsOn(node, keys);
@@ -57,9 +57,9 @@ export const nodeQueries = (access: KubernetesAccess) => {
       },
     ),
 
-    /** Every node, whether it is ready and what it carries. */
+    /** Returns the readiness and workload of all nodes, or only of the unhealthy ones if `onlyIll` is set. */
     'nodes.look': asActivity(
-      'look at the nodes',
+      'describe the nodes',
       async ({ onlyIll }: Wanted): Promise<readonly NodeState[]> => {
         const [{ items }, pods] = await Promise.all([cluster().core.listNode(), podsByNode(cluster())]);
         const all = items.map((node) => nodeState(node, pods));
@@ -67,7 +67,7 @@ export const nodeQueries = (access: KubernetesAccess) => {
       },
     ),
 
-    /** Instances of all nodes that the API server knows. */
+    /** Returns the instance ids of all registered nodes. */
     'nodes.list': asActivity('list nodes', async (_input: NoInput): Promise<readonly string[]> => {
       const { items } = await cluster().core.listNode();
       return items.flatMap((node) => instanceOf(node) ?? []);
@@ -93,11 +93,11 @@ export const nodeQueries = (access: KubernetesAccess) => {
       },
     ),
 
-    /** Waits until nothing that must go is left on a node whose machine is off. */
-    'node.empty': asActivity('wait for the node', async (plan: NodePlan) => {
+    /** Waits until Kubernetes has deleted all evictable pods from a node whose machine is off. */
+    'node.empty': asActivity('wait for the node to be empty', async (plan: NodePlan) => {
       const pods = (await podsOn(cluster(), plan.node)).map(podView).filter(mustGo);
       if (pods.length === 0) return;
-      throw new NotYet(`waiting until ${pods.map(({ pod }) => pod).join(', ')} are taken away`, DELAY_MS);
+      throw new NotYet(`waiting until ${pods.map(({ pod }) => pod).join(', ')} are deleted`, DELAY_MS);
     }),
   };
 };

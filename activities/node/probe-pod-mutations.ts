@@ -11,7 +11,7 @@ import { asActivity } from '../runtime/failures.ts';
 
 export interface PodCheck extends ProbePod {
   readonly namespace?: string;
-  /** What it must find beside the cluster's own names, e.g. in the world's DNS. */
+  /** Additional DNS names that the pod must be able to resolve, e.g. public ones. */
   readonly names?: readonly string[];
 }
 
@@ -22,20 +22,20 @@ const API = 'kubernetes.default.svc.cluster.local';
 
 export const podMutations = (access: KubernetesAccess, port = PORT) => ({
   /**
-   * Starts a pod that serves a nonce, asks it over the pod network from here, and compares; then has it look up names.
-   * The pod stays, so that a repeat asks the same one, until `pod.remove` or an hour later.
+   * Tests the pod network and cluster DNS: starts a pod that serves a nonce, fetches the nonce, and has the pod resolve
+   * some names. Retries reuse the pod, which runs until `pod.remove` or for at most an hour.
    */
-  'pod.answers': asActivity('ask a pod', async (check: PodCheck) => {
+  'pod.answers': asActivity('check the probe pod', async (check: PodCheck) => {
     const signal = Context.current().cancellationSignal;
     const { core } = connectKubernetes(access, signal);
     const namespace = check.namespace ?? 'default';
     const nonce = nonceOf(check.name);
     const pod = await runningPod(core, check, namespace, nonce, port);
-    const answer = await askPod(pod, port, '', signal);
+    const answer = await fetchFromPod(pod, port, '', signal);
     if (answer.trim() !== nonce) {
       throw new ZonewrightError(
         'GateFailed',
-        `Pod "${check.name}" at ${pod.status?.podIP} answered something else than it was given`,
+        `Pod "${check.name}" at ${pod.status?.podIP} did not return the expected nonce`,
         { details: { answer: answer.slice(0, 200) } },
       );
     }
@@ -43,9 +43,9 @@ export const podMutations = (access: KubernetesAccess, port = PORT) => ({
     return { pod: check.name, node: pod.spec?.nodeName ?? '', address: pod.status?.podIP ?? '' };
   }),
 
-  /** Removes the pod of `pod.answers`. */
+  /** Deletes the probe pod that `pod.answers` started. */
   'pod.remove': asActivity(
-    'remove a pod',
+    'delete the probe pod',
     async ({ name, namespace = 'default' }: Omit<PodCheck, 'image'>) => {
       const { core } = connectKubernetes(access, Context.current().cancellationSignal);
       await remove(core, name, namespace);
@@ -54,13 +54,13 @@ export const podMutations = (access: KubernetesAccess, port = PORT) => ({
 });
 
 async function mustResolve(pod: V1Pod, port: number, name: string, signal: AbortSignal): Promise<void> {
-  const said = await askPod(pod, port, `cgi-bin/resolve?${name}.`, signal);
-  if (/^Name:.*\nAddress: /m.test(said)) return;
-  const because = said.trim().split('\n').at(-1) ?? '';
+  const output = await fetchFromPod(pod, port, `cgi-bin/resolve?${name}.`, signal);
+  if (/^Name:.*\nAddress: /m.test(output)) return;
+  const because = output.trim().split('\n').at(-1) ?? '';
   throw new NotYet(`waiting for pod "${pod.metadata?.name}" to resolve ${name}: ${because}`, DELAY_MS);
 }
 
-/** The same in every attempt, so that a later one can ask the pod that an earlier one started. */
+/** The nonce is the same in every attempt, so a retry can reuse the pod. */
 function nonceOf(name: string): string {
   const { workflowExecution, activityId } = Context.current().info;
   return createHash('sha256')
@@ -81,7 +81,7 @@ async function runningPod(
     await core.createNamespacedPod({ namespace, body: probePod(check, nonce, port) });
     throw new NotYet(`waiting for pod "${name}" to be scheduled`, DELAY_MS);
   }
-  // Of an earlier check that was not cleaned up: it serves another nonce.
+  // A pod left over from an earlier check serves a different nonce.
   const isOther = pod.metadata?.annotations?.['zonewright.dev/nonce'] !== nonce;
   if (isOther || pod.metadata?.deletionTimestamp) {
     await remove(core, name, namespace);
@@ -92,7 +92,7 @@ async function runningPod(
   const because = await whyPodIsDown(core, { namespace, uid: pod.metadata?.uid ?? '', status });
   if (status.phase === 'Failed') {
     await remove(core, name, namespace);
-    throw new NotYet(`pod "${name}" failed and is started again: ${because}`, DELAY_MS);
+    throw new NotYet(`pod "${name}" failed and is being recreated: ${because}`, DELAY_MS);
   }
   throw new NotYet(`waiting for pod "${name}" to run: ${because}`, DELAY_MS);
 }
@@ -106,16 +106,15 @@ async function remove(core: CoreV1Api, name: string, namespace: string): Promise
 }
 
 export interface ProbePod {
-  /** Name of the pod; a repeat takes up the same. */
+  /** Name of the pod. Retries reuse a pod with this name. */
   readonly name: string;
-  /** An image with busybox; the one that the zone image carries without it. */
+  /** A container image with busybox. Default: the one preloaded in the zone image. */
   readonly image?: string;
-  /** Where it shall run; anywhere without it. */
+  /** Node to run on. Default: any node. */
   readonly node?: string;
 }
 
 const IMAGE = 'zonewright.dev/busybox:1';
-const PROBE_POD_DELAY_MS = 1_000;
 
 const serve = (port: number): string => String.raw`
 mkdir -p /tmp/www/cgi-bin
@@ -132,7 +131,7 @@ trap 'exit 0' TERM
 httpd -f -p ${port} -h /tmp/www &
 wait $!`;
 
-/** It serves a nonce, and answers `cgi-bin/resolve?<name>` with what its own resolver says. */
+/** Builds a pod that serves the nonce at `/`, and the output of nslookup at `cgi-bin/resolve?<name>`. */
 const probePod = ({ name, image = IMAGE, node }: ProbePod, nonce: string, port: number): V1Pod => ({
   metadata: { name, labels: { app: 'zonewright-check' }, annotations: { 'zonewright.dev/nonce': nonce } },
   spec: {
@@ -140,7 +139,7 @@ const probePod = ({ name, image = IMAGE, node }: ProbePod, nonce: string, port: 
     activeDeadlineSeconds: 3_600,
     terminationGracePeriodSeconds: 0,
     automountServiceAccountToken: false,
-    // A node that is asked by name may still be joining.
+    // A node that is selected by name may still have the joining taint.
     ...(node === undefined
       ? {}
       : { nodeName: node, tolerations: [{ key: JOINING_TAINT, operator: 'Exists' }] }),
@@ -157,15 +156,15 @@ const probePod = ({ name, image = IMAGE, node }: ProbePod, nonce: string, port: 
   },
 });
 
-/** @throws {NotYet} while it does not answer */
-async function askPod(pod: V1Pod, port: number, path: string, signal: AbortSignal): Promise<string> {
+/** @throws {NotYet} until the pod responds */
+async function fetchFromPod(pod: V1Pod, port: number, path: string, signal: AbortSignal): Promise<string> {
   const url = `http://${pod.status?.podIP}:${port}/${path}`;
   try {
     const answer = await fetch(url, { signal: AbortSignal.any([signal, AbortSignal.timeout(5_000)]) });
     if (answer.ok) return await answer.text();
-    throw new Error(`it answers ${answer.status}`);
+    throw new Error(`it returned HTTP ${answer.status}`);
   } catch (error) {
     signal.throwIfAborted();
-    throw new NotYet(`waiting for an answer at ${url}: ${reasonOf(error)}`, PROBE_POD_DELAY_MS);
+    throw new NotYet(`waiting for a response from ${url}: ${reasonOf(error)}`, DELAY_MS);
   }
 }

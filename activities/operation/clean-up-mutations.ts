@@ -25,20 +25,20 @@ import { livesOf } from '../lock/operation-liveness.ts';
 
 const QUERY = `${SEARCH_ATTRIBUTES.operation} IS NOT NULL AND (ExecutionStatus = 'Terminated' OR ExecutionStatus = 'TimedOut')`;
 
-interface Wanted {
+interface CleanUpInput {
   readonly most: number;
   readonly environment: string;
 }
 
-/** What operations owe that were cut off. */
+/** Writes the final records of operations that were terminated or timed out before they could write their own. */
 export const cutOffMutations = (
   { s3 }: Pick<Clients, 's3'>,
-  effects: FirstMade,
+  handlers: FirstMade,
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => {
-  /** Written once, as by the operation itself: where there is one, it stays. */
-  async function leaveRecord({ operation, workflowId, type, outcome, endedAt }: CutOff, runId: string) {
+  /** Reconstructs the operation's record from its history. An existing record is never overwritten. */
+  async function writeRecord({ operation, workflowId, type, outcome, endedAt }: CutOff, runId: string) {
     const signal = Context.current().cancellationSignal;
     const name = { bucket, key: `${operationFolder(operation)}1.json` };
     if (await readObject(s3, name, signal)) return;
@@ -73,7 +73,7 @@ export const cutOffMutations = (
     }
   }
 
-  /** What the runs before the last one have left of an operation. */
+  /** Reads the decisions and steps that the operation's earlier runs stored. */
   async function pastOf(
     operation: string,
     earlier: OperationInput['earlier'],
@@ -86,20 +86,23 @@ export const cutOffMutations = (
   }
 
   return {
-    /** Writes the records that are missing; answers the operations, the latest first, those that are forgotten last. */
+    /**
+     * Writes missing operation records. Returns the interrupted operations, newest first, followed by those that have
+     * leftovers but are unknown to Temporal.
+     */
     'records.complete': asActivity(
-      'write missing records',
-      async ({ most, environment }: Wanted): Promise<readonly CutOff[]> => {
+      'write missing operation records',
+      async ({ most, environment }: CleanUpInput): Promise<readonly CutOff[]> => {
         const found: CutOff[] = [];
         for await (const info of temporal.workflow.list({ query: QUERY })) {
           const one = cutOffOf(info);
-          if (await isAtWork(temporal, info)) continue; // it was reset and goes on
-          await leaveRecord(one, info.runId);
+          if (await isRunning(temporal, info)) continue; // it was reset and is running again
+          await writeRecord(one, info.runId);
           found.push(one);
           if (found.length === most) return found;
         }
         const signal = Context.current().cancellationSignal;
-        const others = await forgotten(effects, temporal, { s3, bucket, environment }, signal);
+        const others = await forgotten(handlers, temporal, { s3, bucket, environment }, signal);
         return [...found, ...others].slice(0, most);
       },
     ),
@@ -118,31 +121,31 @@ function cutOffOf(info: WorkflowExecutionInfo): CutOff {
   };
 }
 
-async function isAtWork(temporal: Client, info: WorkflowExecutionInfo): Promise<boolean> {
+async function isRunning(temporal: Client, info: WorkflowExecutionInfo): Promise<boolean> {
   const { operation, workflowId, type } = cutOffOf(info);
   const holder = { operation, workflowId, firstRunId: firstRunOf(info), type };
   return (await livesOf(temporal, [holder])).get(operation) === 'at work';
 }
 
-/** Whoever works on no zone makes these before anything else, and they go last. */
+/** Operations without a zone create these resources first and delete them last, so they reveal any leftovers. */
 export type FirstMade = Pick<ResourceHandlers, 'vpc' | 'role'>;
 
-interface Where {
+interface SearchScope {
   readonly s3: S3Client;
   readonly bucket: string;
   readonly environment: string;
 }
 
-/** Operations that left something outside of zones, and of which Temporal knows nothing any more. */
+/** Finds operations that left resources outside any zone and are no longer known to Temporal. */
 export async function forgotten(
-  effects: FirstMade,
+  handlers: FirstMade,
   temporal: Client,
-  where: Where,
+  where: SearchScope,
   signal: AbortSignal,
 ): Promise<CutOff[]> {
   const { environment } = where;
   const left = await Promise.all(
-    [effects.vpc, effects.role].map(({ leftovers }) =>
+    [handlers.vpc, handlers.role].map(({ leftovers }) =>
       leftovers === 'with its parent' ? [] : leftovers({ environment }, { signal }),
     ),
   );
@@ -153,7 +156,7 @@ export async function forgotten(
   return found;
 }
 
-/** Whoever is at work is the latest run of its workflow id, which the server knows at once; others it lists. */
+/** A running operation is the latest run of its workflow id, so `describe` finds it at once. Others are listed. */
 async function isKnown(temporal: Client, operation: string): Promise<boolean> {
   const workflowId = workflowIdOf(operation);
   try {
@@ -171,7 +174,7 @@ const endingSchema = z.object({ type: z.string(), outcome: z.string() });
 
 /** Without a readable record the operation may still be running, on another Temporal server. */
 export async function asRecorded(
-  { s3, bucket }: Where,
+  { s3, bucket }: SearchScope,
   operation: string,
   signal: AbortSignal,
 ): Promise<CutOff> {
@@ -185,12 +188,12 @@ export async function asRecorded(
   return { ...about, type: ending.type, outcome: ending.outcome === 'kept' ? 'kept' : 'forgotten' };
 }
 
-// What the history of an operation says of it, for one that cannot say so itself any more.
+// The helpers below reconstruct the record of an interrupted operation from its workflow history.
 
 type Event = temporal.api.history.v1.IHistoryEvent;
 type Payloads = temporal.api.common.v1.IPayloads | null | undefined;
 
-const first = <T>(payloads: Payloads): T | undefined => {
+const firstPayload = <T>(payloads: Payloads): T | undefined => {
   const [payload] = payloads?.payloads ?? [];
   return payload && defaultPayloadConverter.fromPayload<T>(payload as Payload);
 };
@@ -198,42 +201,42 @@ const first = <T>(payloads: Payloads): T | undefined => {
 const timeOf = ({ eventTime }: Event): string =>
   new Date(Number(eventTime?.seconds ?? 0) * 1_000).toISOString();
 
-/** What it was started with. */
+/** Returns the workflow's input. */
 const inputIn = (events: readonly Event[]): Partial<OperationInput> =>
-  first(events[0]?.workflowExecutionStartedEventAttributes?.input) ?? {};
+  firstPayload(events[0]?.workflowExecutionStartedEventAttributes?.input) ?? {};
 
-/** Who terminated it and why. */
+/** Describes how the workflow ended: a timeout, or who terminated it and why. */
 function endIn(events: readonly Event[]): string {
   const terminated = events.at(-1)?.workflowExecutionTerminatedEventAttributes;
-  if (!terminated) return 'it took longer than it may';
-  return `terminated by ${printable(terminated.identity || 'somebody')}${reasonSuffix(terminated.reason ?? '')}`;
+  if (!terminated) return 'the workflow timed out';
+  return `terminated by ${printable(terminated.identity || 'an unknown user')}${reasonSuffix(terminated.reason ?? '')}`;
 }
 
-/** Its steps as far as they came. One that was asked for and never answered may have taken effect: it is `left`. */
+/** Reconstructs the steps. A create that was scheduled but never completed may have taken effect, so it is `left`. */
 function stepsIn(events: readonly Event[]): StepView[] {
   const steps = new Map<string, StepView>();
   const scheduled = new Map<string, { readonly step: string; readonly verb: string }>();
   for (const event of events) {
-    const asked = event.activityTaskScheduledEventAttributes;
-    if (asked) {
-      const [, verb = ''] = asked.activityType?.name?.split('.') ?? [];
-      const step = first<{ owner?: { step?: string } } | null>(asked.input)?.owner?.step;
+    const scheduledEvent = event.activityTaskScheduledEventAttributes;
+    if (scheduledEvent) {
+      const [, verb = ''] = scheduledEvent.activityType?.name?.split('.') ?? [];
+      const step = firstPayload<{ owner?: { step?: string } } | null>(scheduledEvent.input)?.owner?.step;
       if (step === undefined || !['create', 'delete'].includes(verb)) continue;
       scheduled.set(String(event.eventId), { step, verb });
       if (verb === 'create')
         steps.set(step, { step, summary: step, state: 'left', startedAt: timeOf(event) });
     }
-    const answered = event.activityTaskCompletedEventAttributes;
-    const about = answered && scheduled.get(String(answered.scheduledEventId));
+    const completedEvent = event.activityTaskCompletedEventAttributes;
+    const about = completedEvent && scheduled.get(String(completedEvent.scheduledEventId));
     const view = about && steps.get(about.step);
     if (!view) continue;
-    const made = first<{ id?: string } | null>(answered.result)?.id;
+    const createdId = firstPayload<{ id?: string } | null>(completedEvent.result)?.id;
     const state = about.verb === 'create' ? 'done' : 'undone';
     steps.set(about.step, {
       ...view,
       state,
       endedAt: timeOf(event),
-      ...(made === undefined ? {} : { made }),
+      ...(createdId === undefined ? {} : { made: createdId }),
     });
   }
   return [...steps.values()];

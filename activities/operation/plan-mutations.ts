@@ -30,15 +30,15 @@ import { asActivity } from '../runtime/failures.ts';
 export interface PlanRequest<T extends Planned = Planned> {
   readonly operation: string;
   readonly type: T;
-  /** What it is made from, or how many pages of the text `plan-input` say it. */
+  /** The planner's input or, if it is too large for a payload, the page count of the stored text `plan-input`. */
   readonly input: PlannerInput<T> | { readonly pages: number };
-  /** Which part of it is answered. */
+  /** Path of the section of the plan to return. */
   readonly part: PlanPath;
-  /** It was made while others could work on the zone: the plan that is kept must still be what would be planned. */
+  /** Set if the plan was computed before the zone was locked. The stored plan is then checked to be still valid. */
   readonly again?: true;
 }
 
-/** Refuses an operation that the zone's machines could not carry out. */
+/** Checks that reject an operation which the zone's machines could not carry out. */
 export interface PlanChecks {
   readonly beforePlanning: (
     type: Planned,
@@ -47,75 +47,75 @@ export interface PlanChecks {
   readonly afterPlanning: (zone: string, plan: unknown) => Promise<void>;
 }
 
-export const planMutations = (store: PlanStore, means: PlanMeans, checks?: PlanChecks) => ({
+export const planMutations = (store: PlanStore, dependencies: PlanMeans, checks?: PlanChecks) => ({
   /**
-   * Makes an operation's plan, once. Asked again, also of a worker whose release would plan otherwise, it is the one that
-   * is kept: so what was approved is what runs.
+   * Computes an operation's plan once and stores it. Later calls return the stored plan, even on a worker of another
+   * release, so the approved plan is the one that runs.
    */
-  'plan.make': asActivity('plan', async (request: PlanRequest): Promise<Page> => {
+  'plan.make': asActivity('compute the plan', async (request: PlanRequest): Promise<Page> => {
     const { operation, type, input, part, again } = request;
     const signal = Context.current().cancellationSignal;
-    const kept = await store.read(planKey(operation), signal);
-    if (kept !== undefined && again === undefined) return pageOf(partOfPlan(kept, part), 0);
-    const whole =
+    const stored = await store.read(planKey(operation), signal);
+    if (stored !== undefined && again === undefined) return pageOf(partOfPlan(stored, part), 0);
+    const plannerInput =
       'pages' in input
         ? JSON.parse(await mustReadPages(store, { operation, of: planInput(request) }, input.pages, signal))
         : input;
-    await checks?.beforePlanning(type, whole);
-    const watched = watch(means);
-    const plan = await planners[type](whole as never, watched.means);
+    await checks?.beforePlanning(type, plannerInput);
+    const recorder = recordReads(dependencies);
+    const plan = await planners[type](plannerInput as never, recorder.means);
     // A bake has no zone, and may start from any image.
-    if (type !== 'BakeAmi') await checks?.afterPlanning(whole.zone, plan);
-    const grounds = watched.hash(whole);
+    if (type !== 'BakeAmi') await checks?.afterPlanning(plannerInput.zone, plan);
+    const inputsHash = recorder.hash(plannerInput);
     const { text, texts } = splitPlan(plan, { bucket: store.bucket, operation });
-    if (kept !== undefined) {
-      if (kept !== text) await mustHaveGrounds(store, operation, grounds, signal);
-      return pageOf(partOfPlan(kept, part), 0);
+    if (stored !== undefined) {
+      if (stored !== text) await requireSameInputs(store, operation, inputsHash, signal);
+      return pageOf(partOfPlan(stored, part), 0);
     }
     await pMap(texts, ([name, content]) => store.write(name, content, signal), SOME_AT_ONCE);
-    await store.write(planSourcesKey(operation), grounds, signal);
+    await store.write(planSourcesKey(operation), inputsHash, signal);
     const isFirst = await store.write(planKey(operation), text, signal);
     return pageOf(partOfPlan(isFirst ? text : await mustReadPlan(store, operation, signal), part), 0);
   }),
 });
 
-/** The same means, and a hash of the input and of all that they gave. */
-function watch(means: PlanMeans) {
-  const given: string[] = [];
-  const sources = Object.entries(means.sources).map(([name, source]) => {
+/** Wraps the planner's data sources to record every read. `hash` covers the input and everything that was read. */
+function recordReads(dependencies: PlanMeans) {
+  const reads: string[] = [];
+  const sources = Object.entries(dependencies.sources).map(([name, source]) => {
     const read = source as (...named: readonly unknown[]) => Promise<unknown>;
-    const noting = async (...named: readonly unknown[]) => {
+    const recording = async (...named: readonly unknown[]) => {
       const answer = await read(...named);
-      given.push(canonicalJson([name, named, answer]));
+      reads.push(canonicalJson([name, named, answer]));
       return answer;
     };
-    return [name, noting] as const;
+    return [name, recording] as const;
   });
   return {
-    means: { ...means, sources: Object.fromEntries(sources) as unknown as PlanMeans['sources'] },
-    hash: (input: unknown) => sha256Hex([canonicalJson(input), ...given.toSorted()].join('\n')),
+    means: { ...dependencies, sources: Object.fromEntries(sources) as unknown as PlanMeans['sources'] },
+    hash: (input: unknown) => sha256Hex([canonicalJson(input), ...reads.toSorted()].join('\n')),
   };
 }
 
 /**
- * Another release may plan otherwise from the same; what was approved holds then.
+ * Another release may compute a different plan from the same inputs. The approved plan still applies in that case.
  *
- * @throws {ZonewrightError} `Declined` where the zone is not as it was when the plan was made
+ * @throws {ZonewrightError} `Declined` if the inputs have changed since the plan was computed
  */
-async function mustHaveGrounds(
+async function requireSameInputs(
   { read }: PlanStore,
   operation: string,
-  grounds: string,
+  inputsHash: string,
   signal: AbortSignal,
 ): Promise<void> {
-  if ((await read(planSourcesKey(operation), signal)) === grounds) return;
+  if ((await read(planSourcesKey(operation), signal)) === inputsHash) return;
   throw new ZonewrightError(
     'Declined',
-    'Cannot do what was planned: the zone has changed since; look at the plan again',
+    'Cannot run the plan: the zone has changed since it was computed; review the plan again',
   );
 }
 
-/** What plans are made with: the documents of the zone store, and what machines of this release are told. */
+/** Creates the planners' dependencies: readers for the zone store and Route 53, and the user data generators. */
 export const planMeans = ({ s3, route53 }: Pick<Clients, 's3' | 'route53'>, bucket: string): PlanMeans => {
   const signalOf = () => Context.current().cancellationSignal;
   return {
@@ -131,7 +131,7 @@ export const planMeans = ({ s3, route53 }: Pick<Clients, 's3' | 'route53'>, buck
   };
 };
 
-/** Clients check the same, but a schedule, a watch or the Temporal UI starts a workflow without a client. */
+/** Repeats the clients' checks, because a schedule, a watch or the Temporal UI starts workflows without a client. */
 export const planChecks = (clients: Pick<Clients, 'ec2' | 's3'>, bucket: string): PlanChecks => ({
   async beforePlanning(type, { zone, machine }) {
     // A new zone has no border yet, and its image is checked with the plan.

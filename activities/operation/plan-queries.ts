@@ -11,13 +11,13 @@ export interface PlanPageName {
 }
 
 export const planQueries = (store: PlanStore) => ({
-  /** One page of a part of the plan that an operation keeps. */
+  /** Returns one page of a section of the operation's stored plan. */
   'plan.page': asActivity('read the plan', async ({ operation, part, page }: PlanPageName): Promise<Page> => {
     const text = await mustReadPlan(store, operation, Context.current().cancellationSignal);
     return pageOf(partOfPlan(text, part), page);
   }),
-  /** One page of another text of an operation. */
-  'page.read': asActivity('read a page', (name: PageName): Promise<string> =>
+  /** Returns one page of a text that the operation stored with `page.write`. */
+  'page.read': asActivity('read stored operation data', (name: PageName): Promise<string> =>
     mustReadPage(store, name, Context.current().cancellationSignal),
   ),
 });

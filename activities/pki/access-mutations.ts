@@ -28,13 +28,16 @@ import { beginningOf } from './certificate.ts';
 import { signKey, strongKey } from './sign-request.ts';
 import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
 
-/** What people are given. It needs no lease: who looks after a zone comes in whatever works on it. */
+/** Issues credentials to users. It needs no lease, so operators can get access while an operation holds the zone. */
 export const accessMutations = (
   clients: Pick<Clients, 's3' | 'kms' | 'sts'>,
   { bucket, people = {} }: { readonly bucket: string; readonly people?: People | undefined },
 ) => ({
-  /** Tried again, it gives and writes down the same. */
-  'access.grant': asActivity('let a person in', async (raw: AccessRequest): Promise<Pass> => {
+  /**
+   * Verifies the user's AWS identity, issues Kubernetes and SSH certificates valid for one hour, and writes an audit
+   * record. A retry returns and records the same certificates.
+   */
+  'access.grant': asActivity('grant access', async (raw: AccessRequest): Promise<Pass> => {
     const request = parse(accessRequestSchema, raw, 'the request for access');
     const { info, cancellationSignal: signal } = Context.current();
     const aws = await callerOf(clients.sts, request, signal);
@@ -43,7 +46,7 @@ export const accessMutations = (
     if (person === undefined || may === undefined)
       throw new ZonewrightError(
         'GateFailed',
-        `Cannot let "${aws}" into zone "${request.zone}": it is nobody of "people" in the context of the workers that sign`,
+        `Cannot grant "${aws}" access to zone "${request.zone}": it is not listed under "people" in the context of the pki workers`,
       );
     const { zone, publicKey } = request;
     const issuedAt = new Date(info.scheduledTimestampMs);
@@ -63,7 +66,7 @@ export const accessMutations = (
     };
     const authorities = await Promise.all([open('kubernetes'), open('ssh-people'), open('ssh-hosts')]);
     const pass = sign(record, publicKey, authorities);
-    await writeDown(clients.s3, bucket, record, signal);
+    await writeAuditRecord(clients.s3, bucket, record, signal);
     return pass;
   }),
 });
@@ -99,7 +102,7 @@ function sign(
   };
 }
 
-async function writeDown(
+async function writeAuditRecord(
   s3: Clients['s3'],
   bucket: string,
   record: PassRecord,
@@ -113,10 +116,10 @@ async function writeDown(
   }
 }
 
-// Who a person is, by AWS's word: they sign a request to STS, and the signer sends it.
+// A user proves their identity by signing an STS GetCallerIdentity request, which the pki worker then sends to STS.
 
-/** Nothing else of a proof reaches STS: neither another action nor another host can be asked for with it. */
-const OF_PROOFS = new Set([
+/** Only these headers are forwarded to STS, so a request cannot be used to call another action or host. */
+const FORWARDED_HEADERS = new Set([
   'authorization',
   'host',
   'content-type',
@@ -130,9 +133,9 @@ const OF_PROOFS = new Set([
 ]);
 
 /**
- * The ARN of who signed a request for access.
+ * Returns the ARN of the principal that signed an access request.
  *
- * @throws {ZonewrightError} `GateFailed` when it was signed for another zone or key; what STS says when it takes it from nobody
+ * @throws {ZonewrightError} `GateFailed` if it was signed for another zone or key. Errors from STS are passed on.
  */
 async function callerOf(
   sts: STSClient,
@@ -143,13 +146,13 @@ async function callerOf(
   if (!signed.includes(PROVES) || proof[PROVES] !== sha256Hex(provenText(request)))
     throw new ZonewrightError(
       'GateFailed',
-      `Cannot let anybody into zone "${request.zone}": the proof was not signed for this zone and key`,
+      `Cannot grant access to zone "${request.zone}": the request was not signed for this zone and key`,
     );
   const command = new GetCallerIdentityCommand({});
-  const headers = Object.fromEntries(Object.entries(proof).filter(([name]) => OF_PROOFS.has(name)));
+  const headers = Object.fromEntries(Object.entries(proof).filter(([name]) => FORWARDED_HEADERS.has(name)));
   command.middlewareStack.add(
     (next) => (args) => {
-      // In place of the worker's own signature.
+      // Replace the worker's own signature with the user's.
       const sent = args.request as HttpRequest;
       sent.headers = { 'content-length': sent.headers['content-length'] ?? '', ...headers };
       return next(args);

@@ -30,8 +30,9 @@ type Plan = PlanOf<'authority'>;
 type Ref = RefOf<'authority'>;
 
 /**
- * Key and certificate are put as one object, the sealed key; `complete` copies the certificate to where all may read
- * it. A certificate whose key is missing is refused: a new key would cut off whatever trusts the old one.
+ * Handler for certificate authorities. The encrypted key and the certificate are written as one object; `complete`
+ * then copies the certificate to a separate, readable object. A certificate without its key is rejected, because a
+ * new key would break everything that trusts the old one.
  */
 export const authorityHandler = (
   { s3, kms }: Pick<Clients, 's3' | 'kms'>,
@@ -44,7 +45,7 @@ export const authorityHandler = (
     const pem = sealedKey ? certificateIn(sealedKey.text, plan) : object.text;
     const mismatch = [
       ...(sealedKey ? [] : ['its certificate exists, its key does not']),
-      ...(certificate && certificate.text !== pem ? ['its certificate is not that of its key'] : []),
+      ...(certificate && certificate.text !== pem ? ['its certificate does not match its key'] : []),
     ];
     return [
       { ref: refOf(plan, pem), owned: ownsObject(owner, object), attempt: attemptOfObject(object), mismatch },
@@ -82,7 +83,7 @@ export const authorityHandler = (
     return ref;
   },
 
-  /** The certificate first: what is left by a crash is then complete enough to be found again. */
+  /** Deletes the certificate before the key, so a retry after a crash still finds a valid CA to delete. */
   async remove(ref, plan, { signal }) {
     const from = plan?.bucket ?? bucket;
     const folder = folderOf(ref.id);
@@ -121,6 +122,6 @@ function profileOf({ profile, zone }: Plan) {
     return { ...authorityProfile('kubernetes', zone), commonName: SERVICE_ACCOUNT_KEY.id };
   throw new ZonewrightError(
     'CloudRefused',
-    `Cannot make authority "${profile}": expected one of ${[...known, SERVICE_ACCOUNT_KEY.id].join(', ')}`,
+    `Cannot create CA "${profile}": expected one of ${[...known, SERVICE_ACCOUNT_KEY.id].join(', ')}`,
   );
 }

@@ -6,7 +6,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { readObject, type ObjectName, type StoredObject } from '../cloud/store/objects.ts';
 import { sealedSchema, unseal } from '../cloud/store/sealing.ts';
 
-/** Where an authority lies: `<prefix>/<profile>/certificate.pem`, and its sealed key beside it. */
+/** Location of a CA in the zone store: `<prefix>/<profile>/certificate.pem`, next to its encrypted key. */
 export interface AuthorityPlace {
   readonly bucket: string;
   readonly prefix: string;
@@ -18,10 +18,10 @@ export const authorityObjects = ({ bucket, prefix, profile }: AuthorityPlace) =>
   sealedKey: { bucket, key: `${prefix}/${profile}/key.sealed` },
 });
 
-/** What a key is sealed for. */
+/** Returns the KMS encryption context for an object, so a copy at another location cannot be decrypted. */
 export const placeOf = ({ bucket, key }: ObjectName): string => `${bucket}/${key}`;
 
-/** The sealed key carries its certificate, so that one write decides and a crash between two can be completed. */
+/** The key object also contains the certificate, so one write creates the CA and a retry can finish the rest. */
 export const sealedKeySchema = z.strictObject({ certificate: z.string(), key: sealedSchema });
 
 export interface StoredAuthority {
@@ -31,10 +31,10 @@ export interface StoredAuthority {
 
 export async function readAuthority(
   s3: Clients['s3'],
-  place: AuthorityPlace,
+  location: AuthorityPlace,
   signal: AbortSignal,
 ): Promise<StoredAuthority> {
-  const names = authorityObjects(place);
+  const names = authorityObjects(location);
   const [certificate, sealedKey] = await Promise.all([
     readObject(s3, names.certificate, signal),
     readObject(s3, names.sealedKey, signal),
@@ -43,24 +43,24 @@ export async function readAuthority(
 }
 
 /**
- * An authority with its key, to sign with.
+ * Reads a CA and decrypts its key for signing.
  *
- * @throws {ZonewrightError} `GateFailed` when there is none, `ForeignResource` when it is half a pair
+ * @throws {ZonewrightError} `GateFailed` if the CA does not exist, `ForeignResource` if only one half exists
  */
 export async function openAuthority(
   { s3, kms }: Pick<Clients, 's3' | 'kms'>,
-  place: AuthorityPlace,
+  location: AuthorityPlace,
   signal: AbortSignal,
 ): Promise<KeyPair> {
-  const { certificate, sealedKey } = await readAuthority(s3, place, signal);
-  const name = authorityObjects(place).sealedKey;
+  const { certificate, sealedKey } = await readAuthority(s3, location, signal);
+  const name = authorityObjects(location).sealedKey;
   const keyPem =
     sealedKey &&
     (await unseal(kms, readStored(sealedKeySchema, sealedKey.text, name.key).key, placeOf(name), signal));
-  const pair = existingPair(`authority "${place.prefix}/${place.profile}"`, certificate?.text, keyPem);
+  const pair = existingPair(`CA "${location.prefix}/${location.profile}"`, certificate?.text, keyPem);
   if (pair) return pair;
   throw new ZonewrightError(
     'GateFailed',
-    `Cannot sign with authority "${place.prefix}/${place.profile}": it does not exist`,
+    `Cannot sign with CA "${location.prefix}/${location.profile}": it does not exist`,
   );
 }

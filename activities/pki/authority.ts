@@ -7,7 +7,7 @@ import { subjectFields, type Subject } from './subject.ts';
 const AUTHORITY_BITS = 3072;
 
 /**
- * Makes a self-signed authority with a fresh key. It signs certificates, and no further authorities.
+ * Creates a self-signed CA with a new key. It can sign leaf certificates but no intermediate CAs.
  *
  * @param notBefore defaults to a minute ago, for machines whose clock is behind
  */
@@ -47,7 +47,7 @@ export function newSerial(): string {
   return bytes.toString('hex');
 }
 
-/** A serial that is the same whenever it is asked for: signing twice for one request gives the same certificate. */
+/** Derives a deterministic serial, so signing the same request twice gives the same certificate. */
 export function serialFor(...parts: readonly string[]): string {
   const bytes = createHash('sha256').update(JSON.stringify(parts)).digest().subarray(0, 16);
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40;

@@ -9,11 +9,11 @@ const tbs = forge.pki as unknown as {
   getTBSCertificate(certificate: forge.pki.Certificate): forge.asn1.Asn1;
 };
 
-/** A year beyond the longest authority; keeps dates inside UTCTime. */
+/** One year more than the longest CA lifetime. Keeps dates within the range of UTCTime. */
 const MAX_LIFETIME_DAYS = 4015;
 
-/** When a certificate that is asked for at a time begins: machines whose clock is behind must find it valid. */
-export const beginningOf = (askedAt: Date): Date => new Date(askedAt.getTime() - MINUTE);
+/** Backdates `notBefore` by a minute, so machines whose clock is behind accept the certificate. */
+export const beginningOf = (requestedAt: Date): Date => new Date(requestedAt.getTime() - MINUTE);
 
 export interface CertificateContents {
   readonly subject: Subject;
@@ -26,7 +26,7 @@ export interface CertificateContents {
   readonly extensions: readonly Readonly<Record<string, unknown>>[];
 }
 
-/** Builds and signs with Node's crypto: the key is never parsed by JavaScript, and the same input gives the same bytes. */
+/** Builds a certificate and signs it with Node's crypto, so JavaScript never parses the key. Deterministic. */
 export function signCertificate(contents: CertificateContents, signingKeyPem: string): string {
   checkSerial(contents.serial);
   if (!(contents.lifetimeDays > 0 && contents.lifetimeDays <= MAX_LIFETIME_DAYS)) {
@@ -60,7 +60,7 @@ export interface ParsedCertificate {
   readonly serial: string;
   readonly notBefore: Date;
   readonly notAfter: Date;
-  /** As Node writes them: `DNS:name`, `IP Address:10.0.0.1`. */
+  /** In Node's format: `DNS:name`, `IP Address:10.0.0.1`. */
   readonly subjectAltNames: readonly string[];
   readonly isAuthority: boolean;
   /** SHA-256 of the DER, upper-case hexadecimal with colons. */
@@ -68,7 +68,7 @@ export interface ParsedCertificate {
   readonly publicKeyPem: string;
 }
 
-/** @throws {ZonewrightError} when the text is no certificate */
+/** @throws {ZonewrightError} if the text is not a PEM certificate */
 export function parseCertificate(pem: string): ParsedCertificate {
   const certificate = x509(pem);
   const subject = nameParts(certificate.subject);
@@ -93,11 +93,11 @@ export interface KeyPair {
 }
 
 /**
- * Takes an existing pair for what it is: both halves, and of each other. Half a pair is refused, never completed:
- * a new half would silently cut off whatever trusts the old one.
+ * Validates that a stored certificate and key both exist and match. A missing half is never regenerated, because
+ * that would silently break everything that trusts the old pair.
  *
- * @returns nothing when there is neither half
- * @throws {ZonewrightError} of type `ForeignResource` on half a pair, or on two halves of different pairs
+ * @returns `undefined` if neither exists
+ * @throws {ZonewrightError} `ForeignResource` if only one exists, or if they do not match
  */
 export function existingPair(
   what: string,
@@ -106,22 +106,22 @@ export function existingPair(
 ): KeyPair | undefined {
   if (certificatePem === undefined && keyPem === undefined) return undefined;
   if (certificatePem === undefined || keyPem === undefined) {
-    const [there, missing] = keyPem === undefined ? ['certificate', 'key'] : ['key', 'certificate'];
+    const [present, missing] = keyPem === undefined ? ['certificate', 'key'] : ['key', 'certificate'];
     throw new ZonewrightError(
       'ForeignResource',
-      `Cannot use ${what}: its ${there} exists, its ${missing} does not`,
+      `Cannot use ${what}: its ${present} exists, its ${missing} does not`,
     );
   }
   if (!x509(certificatePem).checkPrivateKey(createPrivateKey(keyPem))) {
     throw new ZonewrightError(
       'ForeignResource',
-      `Cannot use ${what}: its key is not that of its certificate`,
+      `Cannot use ${what}: its key does not match its certificate`,
     );
   }
   return { certificatePem, keyPem };
 }
 
-/** True when the certificate is of this key and signed by this authority. */
+/** Returns true if the certificate is for this public key and was signed by this CA. */
 export function isIssuedFor(certificatePem: string, publicKeyPem: string, authorityPem: string): boolean {
   const certificate = x509(certificatePem);
   const authority = x509(authorityPem);

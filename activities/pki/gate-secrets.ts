@@ -5,7 +5,7 @@ import type { Clients } from '../cloud/aws/clients.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
 import { giveSecrets } from './service-secrets.ts';
 
-/** Gives a border the secrets that the metric gates in its zone's record name. A machine cannot write that record. */
+/** Delivers to a border the secrets used by the metric gates in the services record, which machines cannot modify. */
 export async function giveGateSecrets(
   clients: Pick<Clients, 's3' | 'kms'>,
   zone: string,

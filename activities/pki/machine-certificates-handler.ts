@@ -23,8 +23,8 @@ type Plan = PlanOf<'machine-certificates'>;
 type Ref = RefOf<'machine-certificates'>;
 
 /**
- * All certificates of a machine, put as one document. Signing the same requests again gives the same certificates, so
- * a second attempt writes what the first one wrote.
+ * Handler that signs a machine's certificates and stores them as one document.
+ * Signing is deterministic, so a retry writes the same document.
  */
 export const machineCertificatesHandler = (
   clients: Pick<Clients, 'ec2' | 's3' | 'kms'>,
@@ -35,11 +35,11 @@ export const machineCertificatesHandler = (
     if (!object) return [];
     const document = readStored(machineCertificatesSchema, object.text, resultName(plan).key);
     const planned = profilesOf(plan).map(({ id }) => id);
-    // Beside them are those of services, which come and go.
+    // Ignore service certificates in the same document, which are added and removed over time.
     const own = Object.keys(document.certificates).filter((id) => planned.includes(id));
-    // A machine with an older image has asked for fewer.
-    const asked = own.length < planned.length ? await existingRequests(clients, plan, [], signal) : [];
-    const expected = asked.length > 0 ? asked.map(({ profile }) => profile.id) : planned;
+    // A machine with an older image requests fewer certificates.
+    const requested = own.length < planned.length ? await existingRequests(clients, plan, [], signal) : [];
+    const expected = requested.length > 0 ? requested.map(({ profile }) => profile.id) : planned;
     return [
       {
         ref: refOf(plan, document),
@@ -52,7 +52,7 @@ export const machineCertificatesHandler = (
 
   async create(plan, { owner, tags, signal }) {
     const requests = await requestsOf(clients, plan, { pollMs, signal });
-    // The keys of a zone sign for who holds it, and only what is so.
+    // Sign only for the holder of the zone lock, and only after verifying the machine's identity.
     await mayChange('a signature', `${plan.authorities}/`);
     await mustBeMachine(clients, plan, owner, signal);
     const document = await signAll(clients, plan, requests, signal);
@@ -66,7 +66,7 @@ export const machineCertificatesHandler = (
     return refOf(plan, document);
   },
 
-  /** With the requests that it answers, and secrets. Reports and logs of the machine stay: they are evidence. */
+  /** Also deletes the machine's CSRs and secrets. Its reports and logs are kept for troubleshooting. */
   async remove(ref, plan, { signal }) {
     const from = plan?.bucket ?? bucket;
     const folder = ref.id.slice(0, ref.id.lastIndexOf('/') + 1);
@@ -75,7 +75,7 @@ export const machineCertificatesHandler = (
       versions.filter(({ key }) => key.startsWith(folder + name)),
     );
     await deleteVersions(clients.s3, from, below, signal);
-    // Last: a repeat finds the others by it.
+    // Deleted last, because a retry uses this document to detect unfinished work.
     await deleteVersions(
       clients.s3,
       from,

@@ -1,4 +1,4 @@
-/** What is put back for a machine that asked: its certificates, and what belongs to them. */
+/** Reads a machine's certificate signing requests (CSRs) and builds the document with its certificates. */
 import type { S3Client } from '@aws-sdk/client-s3';
 import { DAY } from '../../domain/durations.ts';
 import { NotYet } from '../../domain/errors.ts';
@@ -20,14 +20,18 @@ import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
 type Plan = PlanOf<'machine-certificates'>;
 type Keys = Pick<Clients, 's3' | 'kms'>;
 
-/** Where the machine of a plan asks, and is answered. */
+/** Returns the zone store keys where the machine uploads requests and reads responses. */
 export const keysOf = ({ roleId, instanceId, storePrefix }: Plan) =>
   machineKeys(`${roleId}:${instanceId}`, storePrefix);
 
 export const profilesOf = (plan: Plan): readonly CertificateProfile[] =>
   certificateProfiles(parse(machineFactsSchema, plan.facts, `the facts of machine "${plan.instanceId}"`));
 
-/** The first requests of a new machine. @throws {NotYet} until there is one for every profile of its role */
+/**
+ * Reads the initial CSRs of a new machine.
+ *
+ * @throws {NotYet} until there is one for every certificate profile of its role
+ */
 export const requestsOf = (
   { s3 }: Pick<Clients, 's3'>,
   plan: Plan,
@@ -38,8 +42,8 @@ export const requestsOf = (
 };
 
 /**
- * The requests that a machine has made so far, for profiles of its role and of its services. Other requests are ignored. A
- * machine with an older image knows fewer profiles than this release, so none is required.
+ * Reads the CSRs that a machine has uploaded so far for the profiles of its role and its services, and ignores others.
+ * None is required, because a machine with an older image knows fewer profiles than this release.
  */
 export const existingRequests = (
   { s3 }: Pick<Clients, 's3'>,
@@ -52,7 +56,7 @@ export const existingRequests = (
   return readRequests(s3, { bucket, instanceId, keys: keysOf(plan) }, [], { pollMs: 0, signal }, allowed);
 };
 
-/** Signs requests of a machine that was looked at; the same requests give the same certificates. */
+/** Signs the CSRs of a machine that the caller has verified. The same CSRs give the same certificates. */
 export async function signAll(
   clients: Keys,
   plan: Plan,
@@ -75,7 +79,7 @@ export async function signAll(
   };
 }
 
-/** The machine's certificate for sshd lasts as long as the other of the same key, which the machine renews in time. */
+/** Signs the SSH host certificate. It expires with the X.509 certificate of the same key, which the machine renews. */
 function sshOf(
   requests: readonly MachineRequest[],
   authorities: Readonly<Record<AuthorityId, KeyPair>>,
@@ -100,7 +104,7 @@ function sshOf(
   };
 }
 
-/** Directors sign service account tokens with one key; none of them could be the only one to have it. */
+/** All directors must sign service account tokens with the same key, so each gets an encrypted copy. */
 async function serviceAccountKey(
   clients: Keys,
   plan: Plan,
@@ -110,19 +114,19 @@ async function serviceAccountKey(
   const { id, sealedFor } = SERVICE_ACCOUNT_KEY;
   const request = requests.find(({ profile }) => profile.id === sealedFor);
   if (plan.role !== 'director' || !request) return {};
-  const place = { bucket: plan.bucket, prefix: plan.authorities, profile: id };
-  const { keyPem } = await openAuthority(clients, place, signal);
+  const location = { bucket: plan.bucket, prefix: plan.authorities, profile: id };
+  const { keyPem } = await openAuthority(clients, location, signal);
   return { serviceAccountKey: sealForMachine(request.csr.text, id, keyPem) };
 }
 
-/** Every release's agents expect these. Never add one: agents of 0.1.0 and 0.2.0 refuse an authority that they do not know. */
+/** All agents expect these CAs. Never add one: agents of 0.1.0 and 0.2.0 reject a CA that they do not know. */
 const ALWAYS_SENT: readonly AuthorityId[] = ['kubernetes', 'etcd', 'front-proxy', 'discovery'];
 
-/** The authorities that a machine needs along with a certificate. */
+/** Returns the CAs that a machine needs along with a certificate. */
 const authoritiesFor = ({ id, authority }: CertificateProfile): readonly AuthorityId[] =>
   id === SSH_HOST.id ? [authority, 'ssh-hosts', 'ssh-people'] : [authority];
 
-/** Those that every machine is told of, and those that its requests need. */
+/** Loads the CAs that every machine receives, plus those that its CSRs need. */
 async function openAuthorities(
   clients: Keys,
   plan: Plan,
@@ -132,8 +136,8 @@ async function openAuthorities(
   const ids = new Set([...ALWAYS_SENT, ...requests.flatMap(({ profile }) => authoritiesFor(profile))]);
   const pairs = await Promise.all(
     [...ids].map(async (profile) => {
-      const place = { bucket: plan.bucket, prefix: plan.authorities, profile };
-      return [profile, await openAuthority(clients, place, signal)] as const;
+      const location = { bucket: plan.bucket, prefix: plan.authorities, profile };
+      return [profile, await openAuthority(clients, location, signal)] as const;
     }),
   );
   return Object.fromEntries(pairs) as Record<AuthorityId, KeyPair>;
@@ -144,13 +148,13 @@ const signOne = (plan: Plan, profile: CertificateProfile, csr: StoredObject, aut
     csrPem: csr.text,
     profile,
     authority,
-    // Both from the request and when it was put, so that it is the same certificate in every attempt; one that is renewed
-    // has the same key, and must have another serial.
+    // Both values derive from the CSR and its upload time, so every attempt yields the same certificate,
+    // while a renewal, which reuses the key, gets a new serial.
     notBefore: beginningOf(csr.modifiedAt),
     serial: serialFor(plan.instanceId, profile.id, csr.text, csr.modifiedAt.toISOString()),
   });
 
-/** What a machine that joins has put into its prefix to be signed. */
+/** A CSR that a machine has uploaded to its folder in the zone store. */
 export interface MachineRequest {
   readonly profile: CertificateProfile;
   readonly csr: StoredObject;
@@ -163,30 +167,30 @@ interface Machine {
 }
 
 /**
- * @param more what the machine may ask for and need not
- * @throws {NotYet} naming the requests that the machine has not put yet
+ * @param optional profiles that the machine may request but does not have to
+ * @throws {NotYet} listing the required CSRs that are still missing
  */
 async function readRequests(
   s3: S3Client,
   { bucket, instanceId, keys }: Machine,
   profiles: readonly CertificateProfile[],
   { pollMs, signal }: { readonly pollMs: number; readonly signal: AbortSignal },
-  more: readonly CertificateProfile[] = [],
+  optional: readonly CertificateProfile[] = [],
 ): Promise<MachineRequest[]> {
-  // One call says what is there; a machine that boots is asked for many times.
+  // List once instead of reading each key, because this is polled many times while a machine boots.
   const versions = await versionsBelow(s3, bucket, `${keys.prefix}csr/`, signal);
-  const there = new Set(versions.map(({ key }) => key));
-  const missing = profiles.filter(({ id }) => !there.has(keys.request(id))).map(({ id }) => id);
+  const existing = new Set(versions.map(({ key }) => key));
+  const missing = profiles.filter(({ id }) => !existing.has(keys.request(id))).map(({ id }) => id);
   const notYet = (ids: readonly string[]) =>
     new NotYet(`waiting for the signing requests ${ids.join(', ')} of instance "${instanceId}"`, pollMs, {
       missing: ids,
     });
   if (missing.length > 0) throw notYet(missing);
   const read = await Promise.all(
-    [...profiles, ...more].map(async (profile) => {
+    [...profiles, ...optional].map(async (profile) => {
       const key = keys.request(profile.id);
-      const csr = there.has(key) ? await readObject(s3, { bucket, key }, signal, 16_384) : undefined;
-      if (csr === undefined && !more.includes(profile)) throw notYet([profile.id]);
+      const csr = existing.has(key) ? await readObject(s3, { bucket, key }, signal, 16_384) : undefined;
+      if (csr === undefined && !optional.includes(profile)) throw notYet([profile.id]);
       return csr ? [{ profile, csr }] : [];
     }),
   );

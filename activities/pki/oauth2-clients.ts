@@ -1,6 +1,6 @@
 /**
- * OAuth 2.0 clients of services. One is registered when the first machine needs it, by the worker that gives it its secrets, and
- * removed once no service has it: what the records of zones say is brought about, whichever operation wrote it.
+ * Manages the OAuth 2.0 clients of services. The pki worker registers a client when the first machine needs its
+ * secrets, and deletes it once no service uses it. Both follow the zone's services record, not a specific operation.
  */
 import { Agent, fetch, ProxyAgent, type RequestInit } from 'undici';
 import { z } from 'zod';
@@ -41,7 +41,11 @@ export interface ClientsOf {
   readonly declared: readonly OAuth2Client[];
 }
 
-/** Registers those that are not. @throws {ZonewrightError} with the provider's words */
+/**
+ * Registers the declared clients that are not registered yet.
+ *
+ * @throws {ZonewrightError} with the provider's error message
+ */
 export async function registerClients(
   store: Store,
   bucket: string,
@@ -52,17 +56,17 @@ export async function registerClients(
     const name = { bucket, key: registrationKey(zone, service, client.version) };
     if ((await readObject(store.s3, name, signal)) !== undefined) continue;
     const initial = await openSecret(store, bucket, { name: registrationSecret(zone) }, signal);
-    const made = await registerClient(provider, metadataOf(zone, service, client), initial?.value);
+    const response = await registerClient(provider, metadataOf(zone, service, client), initial?.value);
     const { authority } = provider;
-    const known: Registration = {
-      clientId: made.client_id,
-      clientSecret: made.client_secret,
-      uri: made.registration_client_uri,
-      token: made.registration_access_token,
+    const registration: Registration = {
+      clientId: response.client_id,
+      clientSecret: response.client_secret,
+      uri: response.registration_client_uri,
+      token: response.registration_access_token,
       ...(authority === undefined ? {} : { authority }),
     };
     try {
-      const sealed = await seal(store.kms, JSON.stringify(known), placeOf(name), signal);
+      const sealed = await seal(store.kms, JSON.stringify(registration), encryptionContextOf(name), signal);
       await putObject(
         store.s3,
         name,
@@ -71,15 +75,15 @@ export async function registerClients(
         { signal, metadata: FORMAT_METADATA },
       );
     } catch (error) {
-      // What was kept may be this very client, though the answer was lost. One too many does no harm, one that is gone does.
-      const kept = await open(store, name, signal);
-      if (kept?.clientId !== known.clientId) await unregister(known);
-      if (kept === undefined) throw error;
+      // The write may have succeeded despite the error. Check first: deleting a client that is in use would break it.
+      const stored = await readRegistration(store, name, signal);
+      if (stored?.clientId !== registration.clientId) await unregister(registration);
+      if (stored === undefined) throw error;
     }
   }
 }
 
-/** Nothing where the secret is of no client. */
+/** Returns a registered client's id or secret, or `undefined` if the secret does not belong to a client. */
 export async function openClientSecret(
   store: Store,
   bucket: string,
@@ -87,12 +91,20 @@ export async function openClientSecret(
   { name, version = '' }: Secret,
   signal: AbortSignal,
 ): Promise<SecretValues[number] | undefined> {
-  const found = await open(store, { bucket, key: registrationKey(zone, service, version) }, signal);
+  const found = await readRegistration(
+    store,
+    { bucket, key: registrationKey(zone, service, version) },
+    signal,
+  );
   if (found === undefined) return undefined;
   return { name, version, value: name.endsWith('.client-id') ? found.clientId : found.clientSecret };
 }
 
-/** Removes the clients that no service has any more. @returns why some could not be */
+/**
+ * Deletes the clients that no service uses any more.
+ *
+ * @returns a message for each client that could not be deleted
+ */
 export async function forgetClients(
   store: Store,
   bucket: string,
@@ -104,7 +116,7 @@ export async function forgetClients(
     const name = { bucket, key };
     try {
       if (await isUsed(store, name, signal)) continue;
-      const found = await open(store, name, signal);
+      const found = await readRegistration(store, name, signal);
       const isGone = found === undefined || (await unregister(found));
       for (const { versionId } of all) await deleteVersion(store.s3, name, versionId, signal);
       if (!isGone) problems.push(`"${key}": remove client "${found.clientId}" at its provider by hand`);
@@ -115,14 +127,14 @@ export async function forgetClients(
   return problems;
 }
 
-/** False where the provider lets nobody remove it. */
+/** Returns false if the provider does not support deleting the client. */
 async function unregister({ uri, token, authority }: Registration): Promise<boolean> {
   if (uri === undefined || token === undefined) return false;
   await unregisterClient(uri, token, authority);
   return true;
 }
 
-/** By the zone's record as it is now, which an operation writes before anybody can ask for what is in it. */
+/** Checks the current services record. Operations update it before any machine can request the secrets. */
 async function isUsed({ s3 }: Store, { bucket, key }: ObjectName, signal: AbortSignal): Promise<boolean> {
   const [zone = '', service = '', file = ''] = key.slice(REGISTRATIONS.length).split('/');
   const { manifest, stored } = await readZoneServices(s3, { bucket, zone }, signal);
@@ -131,56 +143,62 @@ async function isUsed({ s3 }: Store, { bucket, key }: ObjectName, signal: AbortS
   return secretsOf(recorded).some(({ version }) => file === `${version}.json`);
 }
 
-async function open(
+async function readRegistration(
   { s3, kms }: Store,
   name: ObjectName,
   signal: AbortSignal,
 ): Promise<Registration | undefined> {
   const found = await readObject(s3, name, signal);
   if (found === undefined) return undefined;
-  const text = await unseal(kms, jsonOf(found.text, name), placeOf(name), signal);
+  const text = await unseal(kms, jsonOf(found.text, name), encryptionContextOf(name), signal);
   return readStored(registrationSchema, text, `"${name.key}"`);
 }
 
-/** What a registration is sealed for: elsewhere it does not open. */
-const placeOf = ({ bucket, key }: ObjectName): string => `${bucket}/${key}`;
+/** Returns the KMS encryption context for a registration, so a copy at another location cannot be decrypted. */
+const encryptionContextOf = ({ bucket, key }: ObjectName): string => `${bucket}/${key}`;
 
-// Clients at an OpenID provider: dynamic registration (RFC 7591), and the management of what was registered (RFC 7592).
+// Requests to the OpenID provider: dynamic client registration (RFC 7591) and client management (RFC 7592).
 
 export interface OpenidProvider {
   readonly issuer: string;
-  /** By which its HTTPS is verified, PEM; that of the world without it. */
+  /** PEM CA certificate that verifies the provider's HTTPS endpoint. Default: the public CAs. */
   readonly authority?: string | undefined;
 }
 
 const providerSchema = z.object({ registration_endpoint: z.url() });
-/** Whatever lacks, the client is there: what is known of it must be kept. */
+/** Deliberately lenient: the client exists at this point, so whatever is known about it must be stored. */
 const registeredSchema = z.object({
   client_id: z.string().min(1),
   client_secret: z.string().default(''),
-  // Where clients can be removed by who registered them.
+  // Only present if the provider supports client management.
   registration_client_uri: z.url().optional(),
   registration_access_token: z.string().optional(),
 });
 export type Registered = z.output<typeof registeredSchema>;
 
-const PATIENCE_MS = 10_000;
-/** Who did not answer is not asked again before: others wait for whoever asks. */
-const SILENCE_MS = 60_000;
-const silentUntil = new Map<string, number>();
+const REQUEST_TIMEOUT_MS = 10_000;
+/** After a provider fails to respond, skip it for this long, so that it does not delay other machines' requests. */
+const BACKOFF_MS = 60_000;
+const backoffUntil = new Map<string, number>();
 
 /**
- * @param token initial access token, where the provider wants one
- * @throws {ZonewrightError} `CloudRefused` with the provider's words, `CloudUnavailable` where it does not answer
+ * @param token initial access token, if the provider requires one
+ * @throws {ZonewrightError} `CloudRefused` with the provider's error, or `CloudUnavailable` if it does not respond
  */
 export async function registerClient(
   { issuer, authority }: OpenidProvider,
   metadata: object,
   token: string | undefined,
 ): Promise<Registered> {
-  const about = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
-  const provider = await ask('find where clients are registered', about, {}, [200], authority);
-  const { registration_endpoint: endpoint } = read(providerSchema, provider, about);
+  const discoveryUrl = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
+  const provider = await callProvider(
+    'discover the client registration endpoint',
+    discoveryUrl,
+    {},
+    [200],
+    authority,
+  );
+  const { registration_endpoint: endpoint } = read(providerSchema, provider, discoveryUrl);
   const headers = {
     'content-type': 'application/json',
     ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
@@ -188,18 +206,18 @@ export async function registerClient(
   const request = { method: 'POST', headers, body: JSON.stringify(metadata) };
   return read(
     registeredSchema,
-    await ask('register a client', endpoint, request, [201], authority),
+    await callProvider('register a client', endpoint, request, [201], authority),
     endpoint,
   );
 }
 
-/** Succeeds on a client that is no more: a provider no longer knows its token then. */
+/** Also succeeds if the client is already deleted, in which case the provider rejects its token. */
 export async function unregisterClient(uri: string, token: string, authority?: string): Promise<void> {
   const request = { method: 'DELETE', headers: { authorization: `Bearer ${token}` } };
-  await ask('remove a client', uri, request, [204, 401, 404], authority);
+  await callProvider('remove a client', uri, request, [204, 401, 404], authority);
 }
 
-async function ask(
+async function callProvider(
   what: string,
   url: string,
   request: RequestInit,
@@ -209,44 +227,47 @@ async function ask(
   const failed = (type: 'CloudRefused' | 'CloudUnavailable', because: string, cause?: unknown) =>
     new ZonewrightError(type, `Cannot ${what} at "${url}": ${because}`, { cause });
   const { origin } = new URL(url);
-  if ((silentUntil.get(origin) ?? 0) > Date.now())
-    throw failed('CloudUnavailable', 'it did not answer a moment ago');
+  if ((backoffUntil.get(origin) ?? 0) > Date.now())
+    throw failed('CloudUnavailable', 'it did not respond to a recent request');
   const tls = authority === undefined ? {} : { ca: authority };
   const uri = proxyFor(url, process.env);
   const dispatcher =
     uri === undefined ? new Agent({ connect: tls }) : new ProxyAgent({ uri, requestTls: tls });
   try {
-    const signal = AbortSignal.timeout(PATIENCE_MS);
-    // A redirect would take the token elsewhere.
+    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+    // Do not follow redirects, which could leak the token.
     const answer = await fetch(url, { ...request, dispatcher, redirect: 'error', signal });
     const text = await answer.text();
     if (expected.includes(answer.status)) return text;
-    const isLater = answer.status >= 500 || answer.status === 429;
-    throw failed(isLater ? 'CloudUnavailable' : 'CloudRefused', `${answer.status} ${reasonIn(text)}`.trim());
+    const isRetryable = answer.status >= 500 || answer.status === 429;
+    throw failed(
+      isRetryable ? 'CloudUnavailable' : 'CloudRefused',
+      `${answer.status} ${reasonIn(text)}`.trim(),
+    );
   } catch (cause) {
     if (cause instanceof ZonewrightError) throw cause;
-    silentUntil.set(origin, Date.now() + SILENCE_MS);
-    throw failed('CloudUnavailable', 'it does not answer', cause);
+    backoffUntil.set(origin, Date.now() + BACKOFF_MS);
+    throw failed('CloudUnavailable', 'it does not respond', cause);
   } finally {
     await dispatcher.close();
   }
 }
 
-/** Of an answer only what providers say for people: https://www.rfc-editor.org/rfc/rfc7591#section-3.2.2 */
+/** Extracts only the standard error fields: https://www.rfc-editor.org/rfc/rfc7591#section-3.2.2 */
 function reasonIn(text: string): string {
-  const { error, error_description } = (jsonOfInOpenid(text) ?? {}) as Readonly<Record<string, unknown>>;
+  const { error, error_description } = (tryParseJson(text) ?? {}) as Readonly<Record<string, unknown>>;
   return [error, error_description].filter((one) => typeof one === 'string').join(': ');
 }
 
 function read<S extends z.ZodType>(schema: S, text: string, url: string): z.output<S> {
-  const parsed = schema.safeParse(jsonOfInOpenid(text));
+  const parsed = schema.safeParse(tryParseJson(text));
   if (parsed.success) return parsed.data;
-  // What it did say may be a secret.
+  // Do not quote the response, which may contain a secret.
   const lacking = parsed.error.issues.map(({ path }) => path.join('.')).join(', ');
-  throw new ZonewrightError('CloudRefused', `Cannot use the answer of "${url}": it lacks ${lacking}`);
+  throw new ZonewrightError('CloudRefused', `Cannot use the response from "${url}": it lacks ${lacking}`);
 }
 
-function jsonOfInOpenid(text: string): unknown {
+function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

@@ -21,8 +21,8 @@ export interface PlacedService {
 }
 
 /**
- * Services for which a machine may ask for anything: those that the zone's record places on it. A machine cannot write
- * there, so it gets what belongs to no other service.
+ * Returns the services whose credentials and secrets a machine may request: those that the services record places
+ * on it. Machines cannot modify that record, so they cannot obtain another service's secrets.
  */
 export async function placedServices(
   s3: S3Client,
@@ -44,7 +44,7 @@ export async function placedServices(
   );
 }
 
-/** Certificates that a machine may ask for beside its own. */
+/** Returns the service certificate profiles that a machine may request in addition to its own. */
 export function profilesOfServices(
   { instanceId, facts }: Plan,
   services: readonly PlacedService[],
@@ -56,7 +56,7 @@ export function profilesOfServices(
   );
 }
 
-/** Secrets that a machine may ask for: of its services, and on a border that by which the provider knows the zone. */
+/** Returns the secrets that a machine may request: those of its services and, on a border, the sign-in secret. */
 export const secretsOn = (
   { zone, spec }: ZoneManifest,
   { role }: Plan,

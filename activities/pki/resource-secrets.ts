@@ -14,7 +14,7 @@ import { unseal } from '../cloud/store/sealing.ts';
 import { keysOf } from './machine-document.ts';
 import { sealForMachine } from './seal-for-machine.ts';
 
-/** Gives a border the Secrets among its zone's initial resources, if it has asked and the zone is still being created. */
+/** Delivers the Secrets of the zone's initial resources to a border that requests them during zone creation. */
 export async function giveResourceSecrets(
   { s3, kms }: Pick<Clients, 's3' | 'kms'>,
   { zone, state, facts }: Pick<ZoneManifest, 'zone' | 'state' | 'facts'>,

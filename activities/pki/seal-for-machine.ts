@@ -3,11 +3,11 @@ import type { SealedForMachine } from '../../domain/machine-config.ts';
 import { publicKeyOf } from './sign-request.ts';
 
 /**
- * Seals a text for the one machine that holds the key of a signing request: AES-256-GCM under a key that RSA-OAEP
- * wraps. Whoever reads the zone store reads nothing.
+ * Encrypts a text for the machine that holds a CSR's private key: AES-256-GCM with a key wrapped by RSA-OAEP.
+ * Read access to the zone store is not enough to decrypt it.
  *
- * @param purpose what the text is; opened for another purpose it does not open
- * @throws {ZonewrightError} of type `MachineFailed` when the request is unreadable or its key weak
+ * @param purpose additional authenticated data; decryption fails for any other purpose
+ * @throws {ZonewrightError} `MachineFailed` if the CSR is unreadable or its key is weak
  */
 export function sealForMachine(csrPem: string, purpose: string, text: string): SealedForMachine {
   const key = randomBytes(32);

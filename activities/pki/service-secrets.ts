@@ -1,4 +1,4 @@
-/** Secrets on their way from the zone store to the machines that need them. */
+/** Delivers secrets from the zone store to the machines that need them. */
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { secretsRequest, type Secret, type SecretValues } from '../../domain/services/spec/secrets.ts';
@@ -13,19 +13,19 @@ import { openSecret } from './stored-secrets.ts';
 type Store = Pick<Clients, 's3' | 'kms'>;
 type Plan = PlanOf<'machine-certificates'>;
 
-/** What a machine may ask for. */
+/** A group of secrets that a machine may request. */
 export interface SecretsFor {
-  /** A service, or what else has secrets there. */
+  /** Name of the service or other consumer on the machine. */
   readonly id: string;
   readonly secrets: readonly Secret[];
-  /** OAuth 2.0 clients of the service; what they are known by is among its secrets. */
+  /** The service's OAuth 2.0 clients. Their ids and client secrets are included in `secrets`. */
   readonly clients?: ClientsOf;
 }
 
 /**
- * Gives a machine the secrets that it asked for, sealed for the key that it asked with.
+ * Delivers the secrets that a machine has requested, encrypted with the public key of each request.
  *
- * @throws what went wrong with the first of them, once all others are given
+ * @throws the first error, after all other groups have been delivered
  */
 export async function giveSecrets(
   clients: Store,
@@ -33,11 +33,11 @@ export async function giveSecrets(
   all: readonly SecretsFor[],
   signal: AbortSignal,
 ): Promise<void> {
-  const given = await Promise.allSettled(all.map((one) => give(clients, plan, one, signal)));
-  for (const one of given) if (one.status === 'rejected') throw one.reason as Error;
+  const results = await Promise.allSettled(all.map((one) => deliverGroup(clients, plan, one, signal)));
+  for (const one of results) if (one.status === 'rejected') throw one.reason as Error;
 }
 
-async function give(
+async function deliverGroup(
   clients: Store,
   plan: Plan,
   { id, secrets, clients: registered }: SecretsFor,
@@ -48,7 +48,7 @@ async function give(
   const name = { bucket, key: keysOf(plan).request(purpose) };
   const request = secrets.length === 0 ? undefined : await readObject(clients.s3, name, signal, 16_384);
   if (request === undefined) return;
-  // Whatever a provider says, instances that are there need what they have.
+  // Defer any error from the OpenID provider: running instances still need their existing secrets.
   const refused = await (registered && registerClients(clients, bucket, registered, signal))?.then(
     () => undefined,
     (error: unknown) => error as Error,
@@ -62,10 +62,13 @@ async function give(
   const key = keysOf(plan).secrets(id);
   await putObject(clients.s3, { bucket, key }, answer, undefined, { signal, metadata: FORMAT_METADATA });
   if (refused) throw refused;
-  const lost = secrets.filter((_, at) => all[at] === undefined);
-  if (lost.length === 0) return;
-  const named = lost
+  const missing = secrets.filter((_, at) => all[at] === undefined);
+  if (missing.length === 0) return;
+  const named = missing
     .map((one) => `"${one.name}"${one.version === undefined ? '' : ` of version "${one.version}"`}`)
     .join(', ');
-  throw new ZonewrightError('GateFailed', `Cannot give "${id}" its secrets: ${named} is not kept`);
+  throw new ZonewrightError(
+    'GateFailed',
+    `Cannot deliver the secrets of "${id}": ${named} is not in the zone store`,
+  );
 }

@@ -15,20 +15,20 @@ export interface Signing {
 }
 
 /**
- * Signs the public key of a request, and nothing else of it: subject, names and usages are the profile's. So a machine
- * that asks to be somebody else becomes itself. The same input gives the same certificate.
+ * Signs a CSR. Only its public key is used; subject, names and usages come from the profile, so a machine cannot
+ * request another identity. The same input gives the same certificate.
  *
- * @throws {ZonewrightError} of type `MachineFailed` when the request is unreadable, not self-signed, or its key is weak
+ * @throws {ZonewrightError} `MachineFailed` if the CSR is unreadable or not self-signed, or if its key is weak
  */
 export const signCsr = ({ csrPem, ...signing }: Signing & { readonly csrPem: string }): string =>
   signKey(requestedKey(csrPem, signing.profile.id), signing);
 
-/** The same for the public key of somebody who was recognised otherwise. */
+/** Like `signCsr`, for a bare public key whose owner the caller has already authenticated. */
 export function signKey(
   publicKey: forge.pki.rsa.PublicKey,
   { profile, authority, notBefore, serial }: Signing,
 ): string {
-  existingPair(`authority of "${profile.id}"`, authority.certificatePem, authority.keyPem);
+  existingPair(`the CA of "${profile.id}"`, authority.certificatePem, authority.keyPem);
   const issuer = forge.pki.certificateFromPem(authority.certificatePem);
   return signCertificate(
     {
@@ -40,7 +40,7 @@ export function signKey(
       lifetimeDays: profile.lifetimeDays,
       extensions: [
         { name: 'basicConstraints', critical: true, cA: false },
-        // Only who may be a server is sent a key, where TLS 1.2 does that (RFC 5480, section 3).
+        // Only servers need key encipherment, for RSA key exchange in TLS 1.2 (RFC 5480, section 3).
         {
           name: 'keyUsage',
           critical: true,
@@ -64,7 +64,7 @@ export function signKey(
   );
 }
 
-/** The public key of a request, as PEM; the request is checked as it is before signing. */
+/** Validates a CSR as `signCsr` does, and returns its public key as PEM. */
 export const publicKeyOf = (csrPem: string, profileId: string): string =>
   forge.pki.publicKeyToPem(requestedKey(csrPem, profileId));
 
@@ -83,7 +83,7 @@ function requestedKey(csrPem: string, profileId: string): forge.pki.rsa.PublicKe
   return strongKey(forge.pki.publicKeyToPem(request.publicKey as forge.pki.rsa.PublicKey), profileId);
 }
 
-/** @throws {ZonewrightError} of type `MachineFailed` when it is no RSA key, or a weak one */
+/** @throws {ZonewrightError} `MachineFailed` unless this is an RSA key of 2048 to 4096 bits */
 export function strongKey(publicKeyPem: string, profileId: string): forge.pki.rsa.PublicKey {
   const bits = createPublicKey(publicKeyPem).asymmetricKeyDetails?.modulusLength ?? 0;
   if (bits < 2048 || bits > 4096) {

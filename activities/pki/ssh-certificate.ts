@@ -1,5 +1,5 @@
 /**
- * Certificates as OpenSSH has them, of RSA keys.
+ * Signs OpenSSH certificates for RSA keys.
  * https://cvsweb.openbsd.org/src/usr.bin/ssh/PROTOCOL.certkeys
  */
 import { createHash, createPublicKey, sign } from 'node:crypto';
@@ -9,19 +9,19 @@ export interface SshCertificateContents {
   readonly of: 'person' | 'host';
   /** PEM. */
   readonly publicKey: string;
-  /** What sshd writes into its journal when somebody comes. */
+  /** The identity that sshd logs on login. */
   readonly keyId: string;
-  /** Names that it is good for: of a host, or what a person may do. */
+  /** Hostnames for a host certificate, or the access level for a user certificate. */
   readonly principals: readonly string[];
   readonly from: Date;
   readonly to: Date;
 }
 
 const TYPE = 'ssh-rsa-cert-v01@openssh.com';
-/** By their order, which OpenSSH wants. */
-const PEOPLE_MAY = ['permit-port-forwarding', 'permit-pty'];
+/** Extensions of user certificates. OpenSSH requires them to be sorted. */
+const USER_EXTENSIONS = ['permit-port-forwarding', 'permit-pty'];
 
-/** One line, as in `id_rsa-cert.pub`. The same contents give the same certificate. */
+/** Returns the certificate in the one-line format of `id_rsa-cert.pub`. Deterministic. */
 export function signSshCertificate(contents: SshCertificateContents, authority: KeyPair): string {
   const { of, publicKey, keyId, principals, from, to } = contents;
   const hash = createHash('sha256').update(JSON.stringify(contents)).digest();
@@ -36,7 +36,7 @@ export function signSshCertificate(contents: SshCertificateContents, authority: 
     seconds(from),
     seconds(to),
     text(''),
-    text(of === 'person' ? Buffer.concat(PEOPLE_MAY.flatMap((name) => [text(name), text('')])) : ''),
+    text(of === 'person' ? Buffer.concat(USER_EXTENSIONS.flatMap((name) => [text(name), text('')])) : ''),
     text(''),
     text(blobOf(authority.certificatePem)),
   ]);
@@ -44,18 +44,18 @@ export function signSshCertificate(contents: SshCertificateContents, authority: 
   return `${TYPE} ${Buffer.concat([body, text(signature)]).toString('base64')} ${keyId}`;
 }
 
-/** The public half of a key or certificate, as a line of `authorized_keys`. @param pem */
+/** Formats the public key of a PEM key or certificate as an `authorized_keys` line. */
 export const sshPublicKey = (pem: string): string => `ssh-rsa ${blobOf(pem).toString('base64')}`;
 
 const blobOf = (pem: string): Buffer => Buffer.concat([text('ssh-rsa'), numbersOf(pem)]);
 
 function numbersOf(pem: string): Buffer {
   const { e = '', n = '' } = createPublicKey(pem).export({ format: 'jwk' });
-  return Buffer.concat([e, n].map((number) => positive(Buffer.from(number, 'base64url'))));
+  return Buffer.concat([e, n].map((number) => mpint(Buffer.from(number, 'base64url'))));
 }
 
-/** Of RFC 4251, section 5: a number whose first bit is set would be a negative one. */
-const positive = (bytes: Buffer): Buffer =>
+/** Encodes an mpint (RFC 4251, section 5). A leading zero byte keeps a number with the high bit set positive. */
+const mpint = (bytes: Buffer): Buffer =>
   text((bytes[0] ?? 0) > 127 ? Buffer.concat([Buffer.alloc(1), bytes]) : bytes);
 
 function text(value: string | Buffer): Buffer {

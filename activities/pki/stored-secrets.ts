@@ -5,7 +5,7 @@ import type { Secret, SecretValues } from '../../domain/services/spec/secrets.ts
 import type { Clients } from '../cloud/aws/clients.ts';
 import { readObject } from '../cloud/store/objects.ts';
 
-/** What somebody has set: the latest value, unless one is named. */
+/** Reads and decrypts a secret that a user has set. Returns the latest version unless one is specified. */
 export async function openSecret(
   { s3, kms }: Pick<Clients, 's3' | 'kms'>,
   bucket: string,

@@ -6,7 +6,7 @@ export interface Subject {
   readonly organization?: string;
 }
 
-// UTF8String for every value: PrintableString, forge's default, knows neither "@" nor "_".
+// Use UTF8String for every value: forge's default, PrintableString, allows neither "@" nor "_".
 const attribute = (name: string, value: string): forge.pki.CertificateField => ({
   name,
   value,

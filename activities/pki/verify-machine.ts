@@ -19,10 +19,10 @@ import { mustRef } from '../../domain/plan.ts';
 type Plan = PlanOf<'machine-certificates'>;
 
 /**
- * Returns when a machine is what a plan says that it is: by the zone's manifest, which the operation holds, and by EC2.
- * Whoever can reach the signer can ask for anything; certificates say what is so.
+ * Verifies the machine identity in a plan against the zone manifest and EC2. The plan cannot be trusted, because
+ * any client that can reach Temporal can call the signing activity.
  *
- * @throws {ZonewrightError} `ForeignResource` naming what is otherwise
+ * @throws {ZonewrightError} `ForeignResource` describing the mismatch
  */
 export async function mustBeMachine(
   { ec2, s3 }: Pick<Clients, 'ec2' | 's3'>,
@@ -33,31 +33,31 @@ export async function mustBeMachine(
   const { manifest } = await mustReadManifest(s3, { bucket: plan.bucket, key: manifestKey(zone) }, signal);
   if (manifest.operation !== operation)
     throw foreign(plan, `zone "${zone}" is held by "${manifest.operation ?? ''}"`);
-  const { profileName, ...known } = knownOf(manifest, step, plan);
+  const { profileName, ...expected } = expectedIdentity(manifest, step, plan);
   const { roleId, authorities, role, facts } = plan;
-  if (!isDeepStrictEqual({ roleId, authorities, role, facts }, known))
-    throw foreign(plan, `the manifest of zone "${zone}" knows it otherwise`);
-  // Only who has come with its token, from its address, can have asked.
+  if (!isDeepStrictEqual({ roleId, authorities, role, facts }, expected))
+    throw foreign(plan, `the request does not match the manifest of zone "${zone}"`);
+  // A host is not in EC2. It can only have uploaded its CSRs with its join token, from its own address.
   if (isHost(plan.instanceId) && role === 'worker') return;
   const command = new DescribeInstancesCommand({ InstanceIds: [plan.instanceId] });
   const { Reservations = [] } = await ec2.send(command, { abortSignal: signal });
   const instance = Reservations[0]?.Instances?.[0];
   const profile = instance?.IamInstanceProfile?.Arn?.split('/').at(-1);
-  if (instance?.PrivateIpAddress !== known.facts.privateIp || profile !== profileName)
+  if (instance?.PrivateIpAddress !== expected.facts.privateIp || profile !== profileName)
     throw foreign(
       plan,
-      `EC2 has it at "${instance?.PrivateIpAddress ?? 'no address'}" with profile "${profile ?? 'none'}"`,
+      `EC2 reports address "${instance?.PrivateIpAddress ?? 'none'}" and instance profile "${profile ?? 'none'}"`,
     );
 }
 
-/** What the manifest says of the machine whose certificates a step makes. */
-function knownOf({ zone, domain, spec, made }: ZoneManifest, step: string, plan: Plan) {
+/** Derives from the manifest the expected identity of the machine that a certificates step belongs to. */
+function expectedIdentity({ zone, domain, spec, made }: ZoneManifest, step: string, plan: Plan) {
   const name = /^machines\/([^/]+)\//.exec(step)?.[1] ?? '';
   const machine = machineNamed(name);
   const refs = refsOf(made);
   const instanceId = refs.get(instanceStep(name))?.id;
   if (machine === undefined || step !== certificatesStep(name) || instanceId !== plan.instanceId)
-    throw foreign(plan, `in the manifest of zone "${zone}" it is not that of step "${step}"`);
+    throw foreign(plan, `the manifest of zone "${zone}" does not list it for step "${step}"`);
   const { role, slot } = machine;
   const privateIp =
     isHost(instanceId) && role === 'worker'

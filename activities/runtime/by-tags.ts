@@ -16,54 +16,54 @@ interface Tagged {
   readonly Tags?: Tag[] | undefined;
 }
 
-/** How EC2 is asked for things of a kind, and what is read in its answer. */
-interface Look<Thing, Plan, Ref> {
-  list(filters: Filter[], signal: AbortSignal): Promise<readonly Thing[]>;
-  refOf(thing: Thing): Ref;
-  /** What must be as planned. */
-  compare(thing: Thing, plan: Plan): Compared;
-  /** Filters by which it is found also without our tags: its natural name. */
+/** Describes how to list and compare the EC2 resources of one kind. */
+interface TagLookup<Resource, Plan, Ref> {
+  list(filters: Filter[], signal: AbortSignal): Promise<readonly Resource[]>;
+  refOf(resource: Resource): Ref;
+  /** Returns the actual and planned values that must match. */
+  compare(resource: Resource, plan: Plan): Compared;
+  /** Returns filters that find the resource by its unique name, even without our tags. */
   name?(plan: Plan): Filter[];
-  /** What `complete` would add. */
-  lacks?(thing: Thing, plan: Plan): readonly string[];
-  isLeaving?(thing: Thing): boolean;
+  /** Lists what is still missing and would be added by `complete`. */
+  lacks?(resource: Resource, plan: Plan): readonly string[];
+  isLeaving?(resource: Resource): boolean;
 }
 
-/** Looks for what EC2 tags at creation: what one step made, and what an operation or a zone left. */
-export const byTags = <Thing extends Tagged, Plan, Ref extends { readonly id: string }>(
-  look: Look<Thing, Plan, Ref>,
+/** Implements `describe` and `leftovers` for a kind of EC2 resource that is tagged at creation. */
+export const byTags = <Resource extends Tagged, Plan, Ref extends { readonly id: string }>(
+  lookup: TagLookup<Resource, Plan, Ref>,
 ): Pick<ResourceHandler<Plan, Ref>, 'describe' | 'leftovers'> => ({
   async describe(plan, context) {
     const { owner, signal } = context;
     const lists = await Promise.all([
-      ofOwner(look, context),
-      look.name ? look.list(look.name(plan), signal) : [],
+      listOwned(lookup, context),
+      lookup.name ? lookup.list(lookup.name(plan), signal) : [],
     ]);
-    const things = new Map(lists.flat().map((thing) => [look.refOf(thing).id, thing]));
-    return [...things.values()].map((thing) => ({
-      ...foundByTags(owner, thing.Tags, look.refOf(thing), look.compare(thing, plan)),
-      ...lacking(look.lacks?.(thing, plan)),
-      ...(look.isLeaving?.(thing) ? { leaving: true } : {}),
+    const resources = new Map(lists.flat().map((resource) => [lookup.refOf(resource).id, resource]));
+    return [...resources.values()].map((resource) => ({
+      ...foundByTags(owner, resource.Tags, lookup.refOf(resource), lookup.compare(resource, plan)),
+      ...lacking(lookup.lacks?.(resource, plan)),
+      ...(lookup.isLeaving?.(resource) ? { leaving: true } : {}),
     }));
   },
 
   async leftovers(scope, { signal }) {
-    const things = await look.list(scopeFilters(scope), signal);
-    return things.map((thing) => leftoverOf(look.refOf(thing), tagsOf(thing.Tags)));
+    const resources = await lookup.list(scopeFilters(scope), signal);
+    return resources.map((resource) => leftoverOf(lookup.refOf(resource), tagsOf(resource.Tags)));
   },
 });
 
-/** In a survey all of the zone are asked for at once. */
-async function ofOwner<Thing extends Tagged>(
-  look: Pick<Look<Thing, never, unknown>, 'list'>,
+/** Lists the resources that have the step's tags. With a `survey` cache, lists the whole zone once and filters. */
+async function listOwned<Resource extends Tagged>(
+  lookup: Pick<TagLookup<Resource, never, unknown>, 'list'>,
   context: HandlerContext,
 ) {
   const { owner, signal, survey } = context;
   const { zone, environment } = owner;
-  if (survey === undefined || zone === undefined) return look.list(ownerFilters(owner), signal);
-  const all = await surveyed(context, look, async () => {
-    const things = await look.list(scopeFilters({ zone, environment }), signal);
-    return things.map((thing) => ({ thing, tags: tagsOf(thing.Tags) }));
+  if (survey === undefined || zone === undefined) return lookup.list(ownerFilters(owner), signal);
+  const all = await surveyed(context, lookup, async () => {
+    const resources = await lookup.list(scopeFilters({ zone, environment }), signal);
+    return resources.map((resource) => ({ thing: resource, tags: tagsOf(resource.Tags) }));
   });
-  return all.filter(({ tags }) => ownsByTags(owner, tags)).map(({ thing }) => thing);
+  return all.filter(({ tags }) => ownsByTags(owner, tags)).map(({ thing: resource }) => resource);
 }

@@ -1,34 +1,34 @@
-/** What is compared with a time that Temporal has given goes by Temporal's clock: that of a worker may be minutes off. */
+/** Approximates Temporal's clock, for comparisons with Temporal timestamps. A worker's clock may be minutes off. */
 import { Context } from '@temporalio/activity';
 
-/** So long an attempt usually is on its way to a worker, at most. */
-const ON_ITS_WAY_MS = 1_000;
+/** Usual upper bound for the time between scheduling an attempt and a worker starting it. */
+const DISPATCH_DELAY_MS = 1_000;
 
-/** By this computer's steady clock. */
-const began = new WeakMap<Context, number>();
+/** Start time of each attempt on the local monotonic clock. */
+const startTimes = new WeakMap<Context, number>();
 
 export function attemptBegins(): void {
   const context = Context.current();
-  if (!began.has(context)) began.set(context, performance.now());
+  if (!startTimes.has(context)) startTimes.set(context, performance.now());
 }
 
 /**
- * Milliseconds since 1970: this computer's own as far as they fit the time at which Temporal has scheduled the attempt. Never more
- * than a second ahead, so no wait is cut short; behind by as long as the attempt has stood in its queue.
+ * Returns the local time in epoch milliseconds, clamped to be consistent with the attempt's scheduled time.
+ * It is at most one second ahead of Temporal, so waits do not end early, and behind by at most the queueing time.
  */
 export function temporalNow(): number {
   attemptBegins();
   const context = Context.current();
-  const atWorkMs = Math.floor(performance.now() - (began.get(context) ?? 0));
-  const earliest = context.info.currentAttemptScheduledTimestampMs + atWorkMs;
-  return Math.min(Math.max(Date.now(), earliest), earliest + ON_ITS_WAY_MS);
+  const elapsedMs = Math.floor(performance.now() - (startTimes.get(context) ?? 0));
+  const earliest = context.info.currentAttemptScheduledTimestampMs + elapsedMs;
+  return Math.min(Math.max(Date.now(), earliest), earliest + DISPATCH_DELAY_MS);
 }
 
-/** How long the activity has been tried, all attempts together. */
+/** Returns the time since the activity was first scheduled, across all attempts. */
 export const ageMs = (): number => temporalNow() - Context.current().info.scheduledTimestampMs;
 
 /**
- * For a wait that must not end early: the earlier of both clocks. A Temporal that was restarted may begin an attempt before the time
- * that it has scheduled it for, which from here looks the same as a clock that is behind.
+ * Returns the earlier of the local and the Temporal time, for waits that must not end early. A restarted Temporal
+ * server can start an attempt before its scheduled time, which is indistinguishable from a slow local clock.
  */
 export const surelyNow = (): number => Math.min(Date.now(), temporalNow());

@@ -9,18 +9,20 @@ import { beating } from './heartbeat.ts';
 import { ageMs, attemptBegins } from './clock.ts';
 
 /**
- * Makes a function an activity: it beats while it runs, and what it throws becomes a failure whose `type` the workflow can branch on, with the
- * action in front and the decision whether to try again made here, once.
+ * Wraps a function as an activity. It heartbeats while running, and converts known errors to an `ApplicationFailure`
+ * with a `type` that workflows can branch on and the matching retry behaviour.
+ *
+ * @param action verb phrase for error messages: "Cannot <action>: …"
  */
 export function asActivity<A extends unknown[], R>(
   action: string,
   run: (...args: A) => Promise<R>,
-  beatMs?: number,
+  heartbeatMs?: number,
 ): (...args: A) => Promise<R> {
   return async (...args) => {
     try {
       attemptBegins();
-      const result = await beating(() => run(...args), beatMs);
+      const result = await beating(() => run(...args), heartbeatMs);
       if (refusal() !== undefined) throw refusal();
       return result;
     } catch (error) {
@@ -29,10 +31,10 @@ export function asActivity<A extends unknown[], R>(
   };
 }
 
-/** Of an attempt that others follow Temporal keeps 4 KB, stack and cause included, and says nothing at all of a longer one. */
-const MOST_WHILE_TRIED = 1_500;
+/** Temporal drops the last failure of a retrying activity if it exceeds 4 KB, including stack and cause. */
+const MAX_RETRYABLE_MESSAGE_LENGTH = 1_500;
 
-/** Cancellation and what Temporal itself throws pass unchanged. */
+/** Cancellations and Temporal's own errors pass through unchanged. */
 function toFailure(action: string, error: unknown): unknown {
   if (error instanceof ApplicationFailure) return error;
   if (error instanceof Error && (error.name === 'CancelledFailure' || error.name === 'CompleteAsyncError'))
@@ -47,10 +49,10 @@ function toFailure(action: string, error: unknown): unknown {
   const { retryable } = FAILURES[known.type];
   return ApplicationFailure.create({
     type: known.type,
-    message: retryable ? cut(known.message, MOST_WHILE_TRIED) : known.message,
+    message: retryable ? cut(known.message, MAX_RETRYABLE_MESSAGE_LENGTH) : known.message,
     nonRetryable: !retryable,
     details: [known instanceof InvalidInput ? { issues: known.issues } : known.details],
-    // To wait is no failure: it is neither logged nor counted as one.
+    // Waiting is not an error: the BENIGN category keeps it out of logs and failure metrics.
     ...(known instanceof NotYet
       ? { nextRetryDelay: nextLookMs(known.nextDelayMs, ageMs()), category: 'BENIGN' }
       : {}),

@@ -21,77 +21,83 @@ import {
 import { asActivity } from './failures.ts';
 import { beat } from './heartbeat.ts';
 
-/** The four activities of a kind: `<kind>.create`, `.delete`, `.describe`, `.ready`. */
+/** Builds the four activities of a resource kind: `<kind>.create`, `.delete`, `.describe` and `.ready`. */
 export function handlerActivities<K extends Kind>(
   kind: K,
-  effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
+  handler: ResourceHandler<PlanOf<K>, RefOf<K>>,
   settings: HandlerSettings,
 ) {
   const { noun } = resources[kind];
   const planOf = (input: HandlerInput<K>): PlanOf<K> =>
     parse(resources[kind].plan, input.plan, `the plan of step "${input.owner.step}"`) as PlanOf<K>;
-  const acts = {
+  const mutations = {
     [`${kind}.create`]: asActivity(`create ${noun}`, (input: HandlerInput<K>) =>
-      createOnce(kind, effect, settings, input, planOf(input)),
+      createOnce(kind, handler, settings, input, planOf(input)),
     ),
     [`${kind}.delete`]: asActivity(`delete ${noun}`, (input: HandlerInput<K>) =>
-      removeAll(kind, effect, settings, input, planOf(input)),
+      removeAll(kind, handler, settings, input, planOf(input)),
     ),
   };
-  const looks = {
+  const queries = {
     [`${kind}.describe`]: asActivity(`describe ${noun}`, (input: HandlerInput<K>) =>
-      effect.describe(planOf(input), contextOf(kind, input.owner)),
+      handler.describe(planOf(input), contextOf(kind, input.owner)),
     ),
     [`${kind}.ready`]: asActivity(`wait for ${noun}`, async (input: HandlerInput<K>) => {
-      if (input.known === undefined || !effect.pending) return;
+      if (input.known === undefined || !handler.pending) return;
       const context = contextOf(kind, input.owner);
-      const because = await effect.pending(input.known, planOf(input), context);
+      const because = await handler.pending(input.known, planOf(input), context);
       if (because !== undefined) throw new NotYet(because, settings.pollMs);
     }),
   };
-  return { ...asMutations(acts, settings.permits ?? permitsOf(undefined)), ...asQueries(looks) };
+  return { ...asMutations(mutations, settings.permits ?? permitsOf(undefined)), ...asQueries(queries) };
 }
 
 type Activity = (...args: never[]) => Promise<unknown>;
-type EffectActivities<K extends Kind> = {
+type HandlerActivities<K extends Kind> = {
   readonly [Name in `${K}.${'create' | 'delete' | 'describe' | 'ready'}`]: Activity;
 };
 
-/** The activities of some effects, four of each. */
+/** Builds the activities of several resource handlers. */
 export function activitiesOf<K extends Kind>(
-  effects: Pick<ResourceHandlers, K>,
+  handlers: Pick<ResourceHandlers, K>,
   settings: HandlerSettings,
-): EffectActivities<K> {
-  const all = (Object.keys(effects) as K[]).map((kind) => handlerActivities(kind, effects[kind], settings));
-  return Object.assign({}, ...all) as EffectActivities<K>;
+): HandlerActivities<K> {
+  const all = (Object.keys(handlers) as K[]).map((kind) => handlerActivities(kind, handlers[kind], settings));
+  return Object.assign({}, ...all) as HandlerActivities<K>;
 }
 
+/** Creates a step's resource exactly once: adopts it if an earlier attempt created it, and creates it otherwise. */
 export async function createOnce<K extends Kind>(
   kind: K,
-  effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
+  handler: ResourceHandler<PlanOf<K>, RefOf<K>>,
   settings: HandlerSettings,
   input: HandlerInput<K>,
   plan: PlanOf<K>,
 ): Promise<RefOf<K>> {
   const context = contextOf(kind, input.owner);
-  const look = () => adopt(kind, effect, input, plan, context);
-  // A request that was sent takes effect all the same: on an abort its answer is awaited, so that its undo finds what
-  // it made. The time-out of requests bounds that.
-  const making = {
+  const find = () => adopt(kind, handler, input, plan, context);
+  // A request that was sent takes effect even if the activity is cancelled. Ignore cancellation and wait for the
+  // response, so the undo can find the resource. The request timeout bounds the wait.
+  const uncancellable = {
     ...context,
     tags: { ...input.tags, ...context.tags },
     signal: new AbortController().signal,
   };
-  const made =
-    (await whatIsThere(kind, settings, look)) ??
-    (await agreed(kind, settings, () => createNew(effect, plan, making, look), isSeenSoon(kind, settings)));
-  // What it shall be joined to was there when it was made. So whatever AWS does not see, or has done already, is seen in the end.
-  const complete = async () => effect.complete?.(made, plan, making);
-  return (await agreed(kind, settings, complete, () => true)) ?? made;
+  const created =
+    (await findExisting(kind, settings, find)) ??
+    (await retryUntilConsistent(
+      kind,
+      settings,
+      () => createNew(handler, plan, uncancellable, find),
+      isConsistencyDelay(kind, settings),
+    ));
+  // All dependencies existed at creation, so "not found" and "already exists" can only be due to eventual consistency.
+  const complete = async () => handler.complete?.(created, plan, uncancellable);
+  return (await retryUntilConsistent(kind, settings, complete, () => true)) ?? created;
 }
 
-/** Neither what an earlier step made nor what an earlier attempt made is seen everywhere at once. */
-async function agreed<T>(
+/** Turns eventual-consistency errors into `NotYet`. Newly created resources are not visible everywhere at once. */
+async function retryUntilConsistent<T>(
   kind: Kind,
   { pollMs }: HandlerSettings,
   run: () => Promise<T>,
@@ -101,62 +107,69 @@ async function agreed<T>(
     return await run();
   } catch (error) {
     if (!(isNotFound(error) || isAlreadyThere(error)) || !isWaitedFor(error)) throw error;
-    const why = `the cloud agrees with itself about ${resources[kind].noun}: ${(error as Error).message}`;
-    throw new NotYet(`waiting until ${why}`, pollMs);
+    const why = `${resources[kind].noun}: ${(error as Error).message}`;
+    throw new NotYet(`waiting for AWS to become consistent about ${why}`, pollMs);
   }
 }
 
-/** What has a name and is there already will be described, and then it is ours or somebody else's; the rest has its window. */
-const isSeenSoon =
+/**
+ * "Already exists" is always retried for a named resource, because `describe` will eventually show who owns it.
+ * Other errors are only retried within the consistency window.
+ */
+const isConsistencyDelay =
   (kind: Kind, { consistencyWindowMs }: HandlerSettings) =>
   (error: unknown): boolean =>
     (resources[kind].identity === 'name' && isAlreadyThere(error)) || ageMs() < consistencyWindowMs;
 
-async function whatIsThere<T>(kind: Kind, settings: HandlerSettings, look: () => Promise<T | undefined>) {
+async function findExisting<T>(kind: Kind, settings: HandlerSettings, find: () => Promise<T | undefined>) {
   try {
-    return (await look()) ?? (await lateArrival(kind, settings, look));
+    return (await find()) ?? (await awaitInFlightCreate(kind, settings, find));
   } catch (error) {
-    // An attempt that could not even look leaves nothing to wait for.
-    if (!mayHaveBeenIssued()) saysNothingIsUnderWay();
+    // This attempt failed before sending a create request, so the next one has nothing to wait for.
+    if (!mayHaveBeenIssued()) reportNoRequestInFlight();
     throw error;
   }
 }
 
-/** An earlier request may still take effect: making another before the window closes makes two. */
-async function lateArrival<T>(kind: Kind, settings: HandlerSettings, look: () => Promise<T | undefined>) {
+/** Waits out the consistency window if an earlier attempt's request may be in flight, to avoid a duplicate. */
+async function awaitInFlightCreate<T>(
+  kind: Kind,
+  settings: HandlerSettings,
+  find: () => Promise<T | undefined>,
+) {
   if (resources[kind].identity !== 'tags' || !mayHaveBeenIssued()) return undefined;
   const { currentAttemptScheduledTimestampMs } = Context.current().info;
-  return untilClosed(
+  return pollForWindow(
     currentAttemptScheduledTimestampMs + settings.consistencyWindowMs - temporalNow(),
     settings,
-    look,
+    find,
   );
 }
 
 async function createNew<Plan, Ref>(
-  effect: ResourceHandler<Plan, Ref>,
+  handler: ResourceHandler<Plan, Ref>,
   plan: Plan,
   context: HandlerContext,
-  look: () => Promise<Ref | undefined>,
+  find: () => Promise<Ref | undefined>,
 ): Promise<Ref> {
   try {
-    return await effect.create(plan, context);
+    return await handler.create(plan, context);
   } catch (error) {
-    if (isRefusal(error) || !hasSent()) saysNothingIsUnderWay();
+    if (isRefusal(error) || !hasSent()) reportNoRequestInFlight();
     if (!isAlreadyThere(error)) throw error;
-    // An attempt before this one was answered by nobody and took effect all the same; what is another's throws here.
-    const made = await look();
-    if (made !== undefined) return made;
+    // An earlier attempt may have succeeded without getting a response. This throws if the resource is foreign.
+    const created = await find();
+    if (created !== undefined) return created;
     throw error;
   }
 }
 
-/** Tells the next attempt that no request of this one or of those before it may still take effect. */
-const saysNothingIsUnderWay = (): void => beat({ clearAfter: Context.current().info.attempt });
+/** Tells the next attempt, through the heartbeat details, that no request so far can still take effect. */
+const reportNoRequestInFlight = (): void => beat({ clearAfter: Context.current().info.attempt });
 
 /**
- * True when an earlier attempt may have sent the request without learning its answer. Only the last attempt can say that
- * none has: one that died may not have come to say anything.
+ * Returns true if an earlier attempt may have sent a create request without getting the response. Only the
+ * immediately preceding attempt can rule that out, because an attempt that crashed may have reported nothing.
  */
 function mayHaveBeenIssued(): boolean {
   const { attempt, heartbeatDetails } = Context.current().info;
@@ -164,36 +177,36 @@ function mayHaveBeenIssued(): boolean {
   return attempt > 1 && clearAfter !== attempt - 1;
 }
 
-async function untilClosed<T>(ms: number, settings: HandlerSettings, look: () => Promise<T | undefined>) {
+async function pollForWindow<T>(ms: number, settings: HandlerSettings, find: () => Promise<T | undefined>) {
   const end = Date.now() + ms;
   while (Date.now() < end) {
     await Context.current().sleep(Math.min(settings.pollMs, Math.max(1, end - Date.now())));
-    const found = await look();
+    const found = await find();
     if (found !== undefined) return found;
   }
   return undefined;
 }
 
-/** What this step made before, if anything; of several, one stays and the others are deleted. */
+/** Returns the resource that this step created earlier, if any. If there are duplicates, deletes all but one. */
 async function adopt<K extends Kind>(
   kind: K,
-  effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
+  handler: ResourceHandler<PlanOf<K>, RefOf<K>>,
   input: HandlerInput<K>,
   plan: PlanOf<K>,
   context: HandlerContext,
 ): Promise<RefOf<K> | undefined> {
-  const found = (await effect.describe(plan, context)).filter((one) => one.leaving !== true);
+  const found = (await handler.describe(plan, context)).filter((one) => one.leaving !== true);
   const foreign = found.filter((one) => !one.owned || one.mismatch.length > 0);
   if (foreign.length > 0) throw foreignResource('adopt', kind, foreign, input.owner);
   const [first, ...others] = found.toSorted((a, b) => rank(a, input.known) - rank(b, input.known));
-  for (const other of others) await effect.remove(other.ref, plan, context);
+  for (const other of others) await handler.remove(other.ref, plan, context);
   return first?.ref;
 }
 
 const rank = <R>(found: Found<R>, known: R | undefined): number =>
   known !== undefined && idOf(found.ref) === idOf(known) ? -1 : found.attempt;
 
-/** What cannot be taken for ours, with the reasons. */
+/** Builds the error for resources that this step does not own, with the reason for each. */
 function foreignResource(
   verb: 'adopt' | 'delete',
   kind: Kind,
@@ -201,7 +214,8 @@ function foreignResource(
   owner: Owner,
 ): ZonewrightError {
   const named = found.map(({ ref, owned, mismatch }) => {
-    const why = mismatch.length > 0 ? mismatch.join(', ') : owned ? '' : 'it was not made by this operation';
+    const why =
+      mismatch.length > 0 ? mismatch.join(', ') : owned ? '' : 'it was not created by this operation';
     return `"${idOf(ref)}" (${why})`;
   });
   return new ZonewrightError(
@@ -211,41 +225,42 @@ function foreignResource(
   );
 }
 
-/** A request that was under way when this was scheduled has had its time, and what it made would be seen. */
-const mayStillLand = ({ requestTimeoutMs = 0, consistencyWindowMs }: HandlerSettings): boolean =>
+/** True until a request that was in flight when this activity was scheduled has timed out and would be visible. */
+const mayStillAppear = ({ requestTimeoutMs = 0, consistencyWindowMs }: HandlerSettings): boolean =>
   surelyNow() < Context.current().info.scheduledTimestampMs + requestTimeoutMs + consistencyWindowMs;
 
 /**
- * Removes what a step made. What is known by its id is ours, however somebody changed it since: it is removed, and what
- * cannot be is named. Of the rest only what is as planned, since tags can be planted.
+ * Deletes a step's resources. A resource known by its id is deleted even if it was modified since, or reported if that
+ * fails. Any other resource is only deleted if it matches the plan, because tags can be forged.
  */
 export async function removeAll<K extends Kind>(
   kind: K,
-  effect: ResourceHandler<PlanOf<K>, RefOf<K>>,
+  handler: ResourceHandler<PlanOf<K>, RefOf<K>>,
   settings: HandlerSettings,
   input: HandlerInput<K>,
   plan: PlanOf<K>,
 ): Promise<void> {
-  if (effect.shared) return;
+  if (handler.shared) return;
   const context = contextOf(kind, input.owner);
   const isKnown = ({ ref }: Found<RefOf<K>>) => input.known !== undefined && idOf(ref) === idOf(input.known);
-  const look = async () => {
-    const found = await effect.describe(plan, context);
+  const find = async () => {
+    const found = await handler.describe(plan, context);
     return found.filter((one) =>
       isKnown(one) ? one.owned || one.mismatch.length > 0 : one.owned && one.mismatch.length === 0,
     );
   };
-  const mine = await look();
+  const mine = await find();
   const staying = mine.filter(({ leaving, stalled }) => !leaving || stalled).map(({ ref }) => ref);
-  // Without our tags it is not found by them, and is there all the same. What has a name only is another's then.
+  // A resource that lost its tags is not found but may still exist, so delete it by id.
+  // That is unsafe if it is only identified by name, which another owner may have taken.
   const isHidden = input.known && resources[kind].identity !== 'name' && mine.length === 0;
   for (const ref of isHidden && input.known ? [input.known] : staying) {
     beat();
-    await effect.remove(ref, plan, context);
+    await handler.remove(ref, plan, context);
   }
-  const left = staying.length === 0 ? mine : await look();
+  const left = staying.length === 0 ? mine : await find();
   const others = left.filter((one) => !one.owned);
-  if (others.length > 0 && effect.leftovers !== 'with its parent')
+  if (others.length > 0 && handler.leftovers !== 'with its parent')
     throw foreignResource('delete', kind, others, input.owner);
   const ours = left.filter((one) => one.owned);
   if (ours.length > 0)
@@ -253,9 +268,9 @@ export async function removeAll<K extends Kind>(
       `waiting until ${resources[kind].noun} ${ours.map((one) => `"${idOf(one.ref)}"`).join(', ')} is gone`,
       settings.pollMs,
     );
-  if (input.mayAppear === true && mayStillLand(settings))
+  if (input.mayAppear === true && mayStillAppear(settings))
     throw new NotYet(
-      `waiting until ${resources[kind].noun} of step "${input.owner.step}" can no longer appear`,
+      `waiting for in-flight requests that may still create ${resources[kind].noun} of step "${input.owner.step}"`,
       settings.pollMs,
     );
 }

@@ -16,7 +16,7 @@ export function contextOf(kind: Kind, owner: Owner): HandlerContext {
   return { owner, token: stepToken(owner), tags: ownerTags(owner, attempt), signal: cancellationSignal };
 }
 
-/** Reads what tells of many parts: once in a survey, and else each time. */
+/** Runs `read`, caching the result under `key` if the context has a `survey` cache. */
 export function surveyed<T>({ survey }: HandlerContext, key: unknown, read: () => Promise<T>): Promise<T> {
   const answer = (survey?.get(key) as Promise<T> | undefined) ?? read();
   survey?.set(key, answer);

@@ -3,49 +3,49 @@ import type { Owner } from '../../domain/resources/resource.ts';
 import type { Permits } from '../cloud/fences.ts';
 import type { Found, Leftover, SweepScope } from '../cloud/aws/found.ts';
 
-/** What an effect knows about the attempt it runs in. */
+/** Information about the current activity attempt, passed to a resource handler. */
 export interface HandlerContext {
   readonly owner: Owner;
-  /** hash(operation, step, incarnation), 64 characters: the client token where AWS takes one. Never random. */
+  /** Idempotency token for AWS calls: a 64-character hash of operation, step and incarnation. Never random. */
   readonly token: string;
-  /** Tags to create with; they name operation, step, incarnation and attempt. */
+  /** Tags for new resources. They identify the operation, step, incarnation and attempt. */
   readonly tags: Readonly<Record<string, string>>;
   /** Aborted when the activity is cancelled or its worker shuts down. */
   readonly signal: AbortSignal;
-  /** Where many parts are described and nothing is changed: what was read for one of them, by whom or what it is of. */
+  /** Cache of AWS responses. Only set when many resources are described and none is changed, as in a drift check. */
   readonly survey?: Map<unknown, Promise<unknown>>;
 }
 
-/** All that a call which is no create needs to know. */
+/** The context of handler methods that do not create anything. */
 export type CallContext = Pick<HandlerContext, 'signal'>;
 
 /**
- * How one kind of resource is looked up, made and unmade. Without one of the four it does not compile.
- * Each method is a plain call or a few; retries, adoption, duplicates and waiting are `handlerActivities`' work.
+ * Describes, creates and deletes one kind of resource. Each method makes one or a few plain API calls;
+ * `handlerActivities` adds retries, adoption, duplicate removal and waiting.
  */
 export interface ResourceHandler<Plan, Ref> {
-  /** Everything that bears this step's tags, or stands where the plan's natural name says. Read only. */
+  /** Finds all resources that have this step's tags or the unique name in the plan. Read-only. */
   describe(plan: Plan, context: HandlerContext): Promise<readonly Found<Ref>[]>;
-  /** Makes it by one call, tagged at creation. Called only after `describe` found nothing. */
+  /** Creates and tags the resource in a single call. Only called if `describe` found nothing. */
   create(plan: Plan, context: HandlerContext): Promise<Ref>;
   /**
-   * Makes what one call could not: attachments, policies, attributes. Called after `create` and after each adoption,
-   * so it must do nothing where nothing is missing. Returns the ref with what it learned.
+   * Adds what `create` could not do in one call, such as attachments, policies and attributes. Runs after `create` and
+   * after each adoption, so it must be idempotent. Returns the updated ref.
    */
   complete?(ref: Ref, plan: Plan, context: HandlerContext): Promise<Ref>;
   /**
-   * Makes what is there as `plan` says, and takes away what only `former` plans had; what somebody else has added stays. Runs
-   * any number of times. Absent where a change needs another one.
+   * Updates the resource in place to match `plan`, and removes what only the `former` plans contained. Additions made
+   * outside zonewright are kept. Must be idempotent. Omitted if any change requires replacing the resource.
    */
   amend?(ref: Ref, plan: Plan, former: readonly Plan[], context: CallContext): Promise<Ref>;
-  /** Unmakes it; succeeds when it is gone already. `plan` is absent in a sweep. */
+  /** Deletes the resource. Succeeds if it is already gone. `plan` is undefined during a sweep. */
   remove(ref: Ref, plan: Plan | undefined, context: CallContext): Promise<void>;
-  /** Everything of this kind that the scope's tags name; `'with its parent'` where it cannot outlive its parent. */
+  /** Lists all resources tagged with the scope. `'with its parent'` marks kinds that cannot outlive their parent. */
   leftovers:
     ((scope: SweepScope, context: CallContext) => Promise<readonly Leftover<Ref>[]>) | 'with its parent';
-  /** What it still waits for after creation, `undefined` when it is ready; absent where it is ready at once. */
+  /** Returns why the new resource is not ready yet, or `undefined` once it is. Omitted if it is ready immediately. */
   pending?(ref: Ref, plan: Plan, context: CallContext): Promise<string | undefined>;
-  /** True for what all share: adopted wherever it is found, never removed. */
+  /** Marks a resource that all zones share. It is always adopted and never deleted. */
   readonly shared?: true;
 }
 
@@ -54,22 +54,22 @@ export type ResourceHandlers = { readonly [K in Kind]: ResourceHandler<PlanOf<K>
 export interface HandlerInput<K extends Kind = Kind> {
   readonly owner: Owner;
   readonly plan: PlanOf<K>;
-  /** To create it with, beside those of its owner. */
+  /** Tags to set at creation, in addition to the owner tags. */
   readonly tags?: Readonly<Record<string, string>>;
-  /** What an earlier run of this step returned: it wins over whatever else is found. */
+  /** The ref that this step returned earlier. It takes precedence over any other resource that is found. */
   readonly known?: RefOf<K>;
-  /** True for the undo of a step whose do was given up before it answered: what it asked for may still appear. */
+  /** True when undoing a create that was abandoned before it returned, so the resource may still appear. */
   readonly mayAppear?: boolean;
 }
 
 export interface HandlerSettings {
-  /** How long after an ambiguous answer a resource may still appear, milliseconds. */
+  /** How long a resource may still appear after a request with an unknown outcome, in milliseconds. */
   readonly consistencyWindowMs: number;
-  /** A request that takes longer has an unknown outcome, milliseconds; none takes any time without it. */
+  /** Request timeout in milliseconds, after which the outcome is unknown. Default: 0. */
   readonly requestTimeoutMs?: number;
-  /** How often the cloud is asked while waiting, milliseconds. */
+  /** Polling interval while waiting for AWS, in milliseconds. */
   readonly pollMs: number;
-  /** What lets effects act. Without it every one that carries a fence is refused. */
+  /** Checks the fence before each mutation. If omitted, every mutation that carries a fence is refused. */
   readonly permits?: Permits;
 }
 

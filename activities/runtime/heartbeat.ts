@@ -1,22 +1,22 @@
 import { Context } from '@temporalio/activity';
 
-/** Workers send what is said here every two seconds, and hear of an abort in the answer. */
+/** The worker sends heartbeats to Temporal every two seconds, and learns of a cancellation from the response. */
 const INTERVAL_MS = 1_000;
 
 const latest = new WeakMap<Context, unknown>();
 
-/** What this attempt, or the one before, has said last. */
+/** Returns the latest heartbeat details of this attempt, or else of the previous one. */
 export const lastBeat = (): unknown =>
   latest.get(Context.current()) ?? (Context.current().info.heartbeatDetails as unknown);
 
-/** Says that the activity lives; `details` are what its next attempt finds in `heartbeatDetails`. */
+/** Sends a heartbeat. The next attempt finds `details` in `heartbeatDetails`. */
 export function beat(details?: unknown): void {
   const context = Context.current();
   if (details !== undefined) latest.set(context, details);
   context.heartbeat(lastBeat());
 }
 
-/** Beats while `run` is at work, so that a dead worker is noticed and an abort arrives. */
+/** Sends heartbeats while `run` is running, so that Temporal detects a dead worker and can deliver a cancellation. */
 export async function beating<T>(run: () => Promise<T>, everyMs = INTERVAL_MS): Promise<T> {
   const context = Context.current();
   const timer = setInterval(

@@ -1,20 +1,24 @@
 import { ApplicationFailure, Context } from '@temporalio/activity';
 import { ageMs } from './clock.ts';
 
-/** Times are milliseconds. */
+/** Settings for retrying within a single activity attempt. Times are in milliseconds. */
 export interface Tries {
   readonly isWaitedFor: (error: unknown) => boolean;
-  /** Between two tries of one attempt. */
+  /** Pause between tries. */
   readonly pauseMs: number;
-  /** Then the attempt says what it waits for, which people read there. */
+  /** After this time the attempt fails, which makes its wait reason visible to users. */
   readonly attemptMs: number;
-  /** What has not come at this age of the activity is not about to: each attempt is one try, and their pauses grow. */
+  /** Once the activity is this old, each attempt tries only once and Temporal's retry backoff takes over. */
   readonly youngMs: number;
 }
 
-/** Tries again within the attempt that is at work. @throws what the last try threw */
-export async function withinAttempt<R>(run: () => Promise<R>, tries: Tries): Promise<R> {
-  const { isWaitedFor, pauseMs, attemptMs, youngMs } = tries;
+/**
+ * Retries `run` within the current activity attempt.
+ *
+ * @throws the error of the last try
+ */
+export async function withinAttempt<R>(run: () => Promise<R>, options: Tries): Promise<R> {
+  const { isWaitedFor, pauseMs, attemptMs, youngMs } = options;
   for (const end = performance.now() + attemptMs; ;) {
     try {
       return await run();
@@ -25,7 +29,7 @@ export async function withinAttempt<R>(run: () => Promise<R>, tries: Tries): Pro
   }
 }
 
-const MOMENTS: Tries = {
+const FAST_POLLING: Tries = {
   isWaitedFor: (error) => error instanceof ApplicationFailure && error.type === 'NotYet',
   pauseMs: 100,
   attemptMs: 3_000,
@@ -33,10 +37,10 @@ const MOMENTS: Tries = {
 };
 
 /**
- * For a wait that is usually over in a moment, and whose looks cost little. Temporal begins the next attempt no sooner than a second
- * later, whatever it is asked for.
+ * Wraps a cheap check that usually succeeds within moments, so that it polls quickly within one attempt.
+ * Temporal waits at least a second between attempts, whatever the retry policy says.
  */
 export const eager =
   <I, R>(wait: (input: I) => Promise<R>) =>
   (input: I): Promise<R> =>
-    withinAttempt(() => wait(input), MOMENTS);
+    withinAttempt(() => wait(input), FAST_POLLING);

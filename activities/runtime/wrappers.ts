@@ -3,32 +3,34 @@ import type { Lease } from '../../domain/lock/fence.ts';
 import type { Permits } from '../cloud/fences.ts';
 import { underLeave } from '../cloud/mutation-guard.ts';
 
-/** What every act is told beside its own input. */
+/** Added to the input of every mutation. */
 export interface Leased {
-  /** Of the operation that lets it act. */
+  /** The calling operation's lease on the zone. */
   readonly lease: Lease;
 }
 
 type Activity = (input: never) => Promise<unknown>;
-type Acting<A> = {
+type WithLease<A> = {
   readonly [N in keyof A]: A[N] extends (input: infer I) => infer R ? (input: I & Leased) => R : never;
 };
 
-/** Activities that change something: each request of theirs that does is sent only while the lease is open. */
-export const asMutations = <A extends object>(acts: A, permits: Permits): Acting<A> =>
+/** Wraps mutations so that each write request is only sent while the caller's lease is valid. */
+export const asMutations = <A extends object>(mutations: A, permits: Permits): WithLease<A> =>
   wrapped(
-    acts,
-    (act) =>
+    mutations,
+    (mutation) =>
       ({ lease, ...input }: Leased) =>
-        underLeave(permits(lease), () => act(input as never)),
-  ) as Acting<A>;
+        underLeave(permits(lease), () => mutation(input as never)),
+  ) as WithLease<A>;
 
-/** Activities that change nothing: one that would is stopped by its client, since it has a bug. */
-export const asQueries = <L extends object>(looks: L): L =>
-  wrapped(looks, (look) => (input: never) => underLeave(refuse, () => look(input))) as L;
+/** Wraps read-only activities so that any write request, which would be a bug, is blocked. */
+export const asQueries = <L extends object>(queries: L): L =>
+  wrapped(queries, (query) => (input: never) => underLeave(refuse, () => query(input))) as L;
 
 const refuse = (request: string): never => {
-  throw new TypeError(`Cannot send ${request}: "${Context.current().info.activityType}" only looks`);
+  throw new TypeError(
+    `Cannot send ${request}: activity "${Context.current().info.activityType}" is read-only`,
+  );
 };
 
 const wrapped = (activities: object, wrap: (activity: Activity) => (input: never) => Promise<unknown>) =>

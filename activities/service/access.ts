@@ -2,14 +2,14 @@ import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 
 export interface GateAccess {
-  /** The latest value of a secret that a metric gate names; `undefined` until it has arrived. */
+  /** Returns the latest value of a metric gate's secret, or `undefined` until it has been delivered. */
   readonly gateSecret?: ((name: string) => Promise<string | undefined>) | undefined;
 }
 
-/** What activities on services dial: the API server, and the discovery etcd. */
+/** Connection settings for service activities: the API server and the discovery etcd. */
 export interface ServicesAccess extends GateAccess {
   readonly kubernetes: KubernetesAccess;
   readonly discovery: EtcdAccess;
-  /** How long an attempt of a wait goes on looking, milliseconds; some seconds without it. */
+  /** How long one activity attempt keeps polling, in milliseconds. Default: a few seconds. */
   readonly attemptMs?: number;
 }

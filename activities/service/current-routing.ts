@@ -4,11 +4,11 @@ import { readRouting, type Routing } from './routing.ts';
 import { connectCluster, listPods } from './stateful-sets.ts';
 
 /**
- * The routing of a service, as operations go by it. The projector cannot tell a discovery that is broken from a service whose last
- * instance has died: it freezes both. Kubernetes can. Where it knows no instance that is up, what routers keep leads nowhere, and the
- * service counts as one of which nothing is announced: it can be changed, taken back and removed.
+ * Reads a service's routing, corrected with data from Kubernetes. The projector freezes routing both when discovery
+ * is broken and when the service's last instance has died. If Kubernetes reports no running instance, the frozen
+ * routes are dead, so the service is treated as having no registrations and can be updated, rolled back or removed.
  *
- * @param unwanted numbers of instances that shall go whether others serve or not; they are no witnesses
+ * @param unwanted numbers of instances that are being removed regardless; they do not count as running
  */
 export async function routingOf(
   { discovery, kubernetes }: ServicesAccess,

@@ -13,7 +13,7 @@ import type { ServicesAccess } from './access.ts';
 import { claimDefinition, writeDefinition } from './definitions.ts';
 import { readRouting } from './routing.ts';
 
-/** Its natural name says whose it is: a service has one definition, and its lease one writer. */
+/** Handler for a service's definition in discovery. It needs no owner tag: the lease allows only one writer. */
 export function serviceDefinitionHandler({
   discovery,
   kubernetes,
@@ -25,7 +25,7 @@ export function serviceDefinitionHandler({
       return [{ ref: { id: definitionKey(plan.service) }, owned: true, attempt: 0, mismatch: [] }];
     },
 
-    /** What others have is refused here whoever asks: plans know only what was recorded. */
+    /** Checks again for conflicts with other services, because the plan only saw the services record. */
     async create({ service, definition }) {
       await claimDefinition(discovery, service, definition, (held) =>
         mustBeFree('the zone', { [service]: definition }, held),
@@ -33,7 +33,7 @@ export function serviceDefinitionHandler({
       return { id: definitionKey(service) };
     },
 
-    /** A service that has been a user stays one while it is there: its old instances may still need that. */
+    /** An update never deletes the service's etcd user, because old instances may still need it. */
     async complete(ref, { service, definition, before }, { signal }) {
       if (definition.coordination)
         await withDiscovery(discovery, (client) => ensureUser(client, serviceUser(service)));
@@ -42,7 +42,7 @@ export function serviceDefinitionHandler({
       return ref;
     },
 
-    /** What it was before; gone where it was not. */
+    /** Restores the previous definition, or deletes the definition if there was none. */
     async remove(_ref, plan, { signal }) {
       if (!plan) return;
       const { service, definition, before } = plan;
@@ -58,8 +58,8 @@ export function serviceDefinitionHandler({
 }
 
 /**
- * Its natural name says whose it is: a service has one placement, and its lease one writer. Several nodes change,
- * so whatever is not as it was before counts as begun, and is done to its end or taken back.
+ * Handler for the node labels that place a service. It needs no owner tag: the lease allows only one writer.
+ * Several nodes are patched, so any change from the previous placement counts as started, and is completed or undone.
  */
 export const servicePlacementHandler = (
   access: KubernetesAccess,

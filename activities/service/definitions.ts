@@ -5,7 +5,7 @@ import { readPrefix, removeUser, withDiscovery } from '../cloud/etcd/discovery.t
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import { below, valueOf } from './routing.ts';
 
-/** How services are reached. One whose definition cannot be read has nothing that could be told. */
+/** Parses service definitions from discovery entries, skipping invalid ones. */
 export const definitionsIn = (entries: readonly Entry[]): Record<string, Definition> =>
   Object.fromEntries(
     entries.flatMap(({ key, value }) => {
@@ -15,8 +15,8 @@ export const definitionsIn = (entries: readonly Entry[]): Record<string, Definit
   );
 
 /**
- * Writes how a service is reached, unless `check` throws for how all of the zone are: of two services that ask for the
- * same at the same time one finds it taken.
+ * Writes a service's definition unless `check`, which is given all current definitions, throws. The write is
+ * conditional, so if two services claim the same port or name concurrently, one of them sees the conflict.
  */
 export const claimDefinition = (
   access: EtcdAccess,
@@ -32,9 +32,9 @@ export const claimDefinition = (
     for (let isWritten = false; !isWritten;) {
       const { revision, entries } = await readPrefix(client, DEFINITIONS);
       check(definitionsIn(entries));
-      const isAsSeen = { target: 'Mod', result: 'Less', mod_revision: revision + 1 } as const;
+      const unchanged = { target: 'Mod', result: 'Less', mod_revision: revision + 1 } as const;
       const { succeeded } = await client.kv.txn({
-        compare: [{ ...below(DEFINITIONS), ...isAsSeen }],
+        compare: [{ ...below(DEFINITIONS), ...unchanged }],
         success: [{ request_put }],
         failure: [],
       });
@@ -42,7 +42,7 @@ export const claimDefinition = (
     }
   });
 
-/** Writes how a service is reached, or that it no longer is. */
+/** Writes a service's definition, or deletes it if `definition` is undefined. */
 export const writeDefinition = (
   access: EtcdAccess,
   service: string,
@@ -53,7 +53,7 @@ export const writeDefinition = (
     else await client.put(definitionKey(service)).value(definition);
   });
 
-/** Takes a service that is no more from the users of the discovery etcd, with all that it kept there. */
+/** Deletes a removed service's user and coordination keys from the discovery etcd. */
 export const forgetCoordination = (access: EtcdAccess, service: string): Promise<void> =>
   withDiscovery(access, async (client) => {
     await removeUser(client, serviceUser(service));

@@ -8,14 +8,14 @@ import type { ServicesAccess } from './access.ts';
 import { routingOf } from './current-routing.ts';
 import { connectCluster, listPods, listSets } from './stateful-sets.ts';
 
-/** What is found of a service before anything changes. */
+/** The current state of a service, as read from Kubernetes and discovery. */
 export interface FoundService {
   readonly generations: readonly (Generation & { readonly announced: number; readonly up: number })[];
   readonly definition?: Definition;
-  /** Names of autoscalers of its StatefulSets. */
+  /** Names of the HorizontalPodAutoscalers that target the service's StatefulSets. */
   readonly autoscalers: readonly string[];
   readonly frozenSince?: string;
-  /** What this worker knows of `services.yml` beyond what all do; earlier ones say nothing. */
+  /** The newer `services.yml` features that this Temporal worker supports. Older workers omit the field. */
   readonly known?: readonly string[];
 }
 

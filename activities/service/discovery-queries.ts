@@ -27,16 +27,16 @@ const DELAY_MS = 500;
 export interface LoadedCheck {
   readonly revision: number;
   /**
-   * Also waits until no process of a router routes by an older revision: connections from before the reload have
-   * ended. Requests over HTTP come to that in seconds, TCP connections when their clients close them.
+   * Also waits until no router process uses an older revision, i.e. all connections from before the reload have closed.
+   * That takes seconds for HTTP; TCP connections last until their clients close them.
    */
   readonly drained?: boolean;
 }
 
 export const discoveryQueries = (access: EtcdAccess) => ({
   /**
-   * Waits until every router has loaded a revision. A border whose router is silent counts as absent once its lease
-   * and a reload would have ended since the check began; the result names it.
+   * Waits until every router has loaded a revision. A router that does not report is skipped, and listed in the result,
+   * once the check has run for as long as its lease plus a reload.
    */
   'discovery.loaded': asActivity('check routers', async (check: LoadedCheck) => {
     const routers = await withDiscovery(access, routersOf);
@@ -45,14 +45,14 @@ export const discoveryQueries = (access: EtcdAccess) => ({
     return { routers: Object.keys(routers), silent: found.silent };
   }),
 
-  /** All that routers are told, and how far they are; without the former where only what is ill is asked for. */
-  'discovery.look': asActivity('look at discovery', async ({ onlyIll }: Wanted) => {
-    const all = await withDiscovery(access, state);
+  /** Returns the routed services and the status of each router. Omits the services if `onlyIll` is set. */
+  'discovery.look': asActivity('read the discovery state', async ({ onlyIll }: Wanted) => {
+    const all = await withDiscovery(access, readState);
     return onlyIll ? { ...all, services: {} } : all;
   }),
 });
 
-async function state(client: Etcd3): Promise<DiscoveryState> {
+async function readState(client: Etcd3): Promise<DiscoveryState> {
   const [services, routers, nodeRouters, frozen, overfull, problems, https] = await Promise.all([
     readPrefix(client, SERVICES),
     routersOf(client),
@@ -86,7 +86,7 @@ async function routersOf(client: Etcd3): Promise<DiscoveryState['routers']> {
   };
 }
 
-const MOST_NAMED = 10;
+const MAX_LISTED_ROUTERS = 10;
 
 async function nodeRoutersOf(client: Etcd3): Promise<Pick<DiscoveryState, 'nodeRouters'>> {
   const [{ entries }, { kvs }] = await Promise.all([
@@ -101,12 +101,12 @@ async function nodeRoutersOf(client: Etcd3): Promise<Pick<DiscoveryState, 'nodeR
   const late = reports.filter(([, { revision, error }]) => revision < changed || error !== undefined);
   const [count, upToDate] = [reports.length, reports.length - late.length];
   if (count === 0) return {};
-  return { nodeRouters: { count, upToDate, late: Object.fromEntries(late.slice(0, MOST_NAMED)) } };
+  return { nodeRouters: { count, upToDate, late: Object.fromEntries(late.slice(0, MAX_LISTED_ROUTERS)) } };
 }
 
 function notLoaded({ revision, drained }: LoadedCheck, { waiting }: Behind): NotYet {
   const what = drained
-    ? `to route by nothing older than revision ${revision}`
+    ? `to close connections opened before revision ${revision}`
     : `to load revision ${revision}`;
   return new NotYet(`waiting for routers ${what}: ${waiting.map(({ why }) => why).join('; ')}`, DELAY_MS, {
     waiting: waiting.map(({ router }) => router),

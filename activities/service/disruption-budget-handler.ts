@@ -12,7 +12,7 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
 import { connectCluster, type Cluster } from './stateful-sets.ts';
 
-/** What the budget was before the operation that its annotation names. */
+/** Annotation that stores the previous `minAvailable`, for the undo. */
 const BEFORE = 'zonewright.dev/min-available-before';
 
 const readBudget = ({ policy }: Cluster, name: string) =>
@@ -23,7 +23,7 @@ const isOurs = ({ metadata }: V1PodDisruptionBudget): boolean =>
 
 const refOf = ({ metadata }: V1PodDisruptionBudget) => ({ id: given(metadata?.uid, 'uid') });
 
-/** A service keeps one budget over all its generations, so an operation changes it and notes what it was. */
+/** Handler for a service's PodDisruptionBudget. All generations share it, so it is updated in place. */
 export function disruptionBudgetHandler({
   kubernetes,
 }: ServicesAccess): ResourceHandler<PlanOf<'disruption-budget'>, RefOf<'disruption-budget'>> {
@@ -48,7 +48,7 @@ export function disruptionBudgetHandler({
       if (!isOurs(found))
         throw new ZonewrightError(
           'ForeignResource',
-          `Cannot set the budget of "${plan.service}": a PodDisruptionBudget of this name was made by somebody else`,
+          `Cannot set the disruption budget of "${plan.service}": a PodDisruptionBudget with this name exists and is not managed by zonewright`,
           { details: { kind: 'disruption-budget', ids: [refOf(found).id] } },
         );
       const before = String(found.spec?.minAvailable ?? 0);
@@ -74,7 +74,7 @@ export function disruptionBudgetHandler({
   };
 }
 
-/** Sets what evictions must leave, and whose undo may take it back. */
+/** Patches the budget's `minAvailable` and annotations. */
 export async function write(
   { policy }: Cluster,
   name: string,
@@ -90,6 +90,6 @@ export async function write(
   });
 }
 
-/** What a roll ends with: the number holds, and no undo takes it back. */
+/** Sets the final `minAvailable` at the end of a roll, and removes the annotations that an undo would use. */
 export const settleBudget = (cluster: Cluster, service: string, minAvailable: number): Promise<void> =>
   write(cluster, service, minAvailable, { [OPERATION_ANNOTATION]: null, [BEFORE]: null });

@@ -2,22 +2,22 @@ import { behind, undrained, type Routing } from './routing.ts';
 import { moment } from '../../domain/text/time.ts';
 import { temporalNow } from '../runtime/clock.ts';
 
-/** How far the way out is of instances that are announced no more. */
+/** Progress of connection draining for deregistered instances. */
 export interface Draining {
-  /** What is waited for; `undefined` once nobody can reach them any more, or the time for that is over. */
+  /** The wait reason. `undefined` once no connection can reach the instances, or the drain has timed out. */
   readonly because?: string;
-  /** To be kept beside them for the next look: since when routers know it, and until when they may serve. */
+  /** State to store for the next check: the routing revision without the instances, and the drain deadline. */
   readonly note?: string;
-  /** What still needs them. */
+  /** Routers that may still have connections to the instances. */
   readonly open: readonly string[];
-  /** Until when they may take, ISO 8601. */
+  /** The drain deadline, ISO 8601. */
   readonly until?: string;
 }
 
 /**
- * Follows instances from their withdrawal to the end of the last connection that needs them.
+ * Computes the drain progress of instances, from deregistration until their last connection has closed.
  *
- * @param note what the last look said is to be kept
+ * @param note the `note` returned by the previous check
  */
 export function draining(
   routing: Routing,
@@ -26,12 +26,12 @@ export function draining(
   drainSeconds: number,
 ): Draining {
   const { frozenSince } = routing;
-  // Announced again by an agent that was late: what was noted counts no more.
+  // If a lagging agent has registered an instance again, the note is dropped and draining starts over.
   if (numbers.some((number) => routing.hosts.has(number)))
     return {
       because: frozenSince
-        ? `routers keep what they have while all presence is lost (since ${moment(frozenSince)})`
-        : 'still announced to routers',
+        ? `routing is frozen because all registrations were lost (since ${moment(frozenSince)})`
+        : 'still registered with routers',
       open: [],
     };
   if (note === undefined) {

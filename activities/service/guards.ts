@@ -4,23 +4,23 @@ import { behind, type Routing } from './routing.ts';
 const DELAY_MS = 1_000;
 
 /**
- * What must hold before an announced instance is withdrawn or stopped, whichever way a roll goes: discovery is not
- * frozen, enough others are announced, and every router knows them.
+ * Checks that registered instances can safely be deregistered or stopped, in a roll or a rollback: routing is not
+ * frozen, at least `keep` other instances are registered, and every router has loaded them.
  *
- * @param going numbers of the instances that shall go
- * @throws {NotYet} saying what does not hold
+ * @param leaving numbers of the instances to remove
+ * @throws {NotYet} with the condition that is not met
  */
 export function mustNotBeMissed(
   service: string,
   routing: Routing,
-  going: readonly number[],
+  leaving: readonly number[],
   keep: number,
 ): void {
   mustNotBeFrozen(service, routing);
-  const others = [...routing.hosts.keys()].filter((number) => !going.includes(number)).length;
+  const others = [...routing.hosts.keys()].filter((number) => !leaving.includes(number)).length;
   if (others < keep)
     throw new NotYet(
-      `waiting until ${keep} other instances of "${service}" are announced: ${others} are`,
+      `waiting until ${keep} other instances of "${service}" are registered: ${others} are`,
       DELAY_MS,
     );
   const late = keep === 0 ? [] : behind(routing);
@@ -29,8 +29,5 @@ export function mustNotBeMissed(
 
 export function mustNotBeFrozen(service: string, { frozenSince }: Routing): void {
   if (frozenSince !== undefined)
-    throw new NotYet(
-      `nothing changes while all presence of "${service}" is lost (since ${frozenSince})`,
-      DELAY_MS,
-    );
+    throw new NotYet(`paused: "${service}" has lost all its registrations (since ${frozenSince})`, DELAY_MS);
 }

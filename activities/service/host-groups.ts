@@ -1,6 +1,6 @@
 /**
- * Static discovery: `/groups/<service>` follows the labels by which Kubernetes places services. So it is right whatever has changed
- * them: a roll, a node that steps in for another, an undo, a restore.
+ * Static discovery: syncs `/groups/<service>` from the node labels that place services. It therefore stays correct
+ * whatever changes the labels: a roll, a successor node, an undo or a restore.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GROUPS } from '../../domain/discovery/keys.ts';
@@ -10,12 +10,12 @@ import { hostGroups } from '../cloud/kubernetes/placements.ts';
 import type { ServicesAccess } from './access.ts';
 import { Changes, repeated } from './watch-changes.ts';
 
-/** A round is made after this time though nothing was heard. */
+/** Resync interval when no node changes. */
 const EVERY_MS = 60_000;
-/** Between two rounds, however many nodes change; and after one that failed. */
+/** Minimum pause after a successful and after a failed sync. */
 const PAUSE_MS = { done: 500, failed: 5_000 };
 
-/** Keeps the groups until the signal is aborted. Every border does, and all come to the same. */
+/** Syncs the groups until the signal is aborted. Every border runs this, and all write the same values. */
 export async function keepHostGroups(
   access: ServicesAccess,
   signal: AbortSignal,
@@ -42,9 +42,9 @@ async function writeGroups({ kubernetes, discovery }: ServicesAccess, signal: Ab
   const wanted = new Map([...groups].map(([service, hosts]) => [GROUPS + service, JSON.stringify(hosts)]));
   await withDiscovery(discovery, async (client) => {
     const { entries } = await readPrefix(client, GROUPS);
-    const there = new Map(entries.map(({ key, value }) => [key, value]));
+    const existing = new Map(entries.map(({ key, value }) => [key, value]));
     for (const [key, value] of wanted)
-      if (there.get(key) !== value) await client.put(key).value(value).exec();
-    for (const key of there.keys()) if (!wanted.has(key)) await client.delete().key(key).exec();
+      if (existing.get(key) !== value) await client.put(key).value(value).exec();
+    for (const key of existing.keys()) if (!wanted.has(key)) await client.delete().key(key).exec();
   });
 }

@@ -10,30 +10,31 @@ import { whyNotUp } from '../../domain/failures/pod.ts';
 import { ageMs } from '../runtime/clock.ts';
 
 const DELAY_MS = 1_000;
-/** A container that ended this often will not run by itself. */
+/** A container that has restarted this often is not expected to recover. */
 const MAX_RESTARTS = 3;
-/** A registry may be away for a moment. */
-const IMAGE_PATIENCE_MS = 20_000;
+/** How long image pull errors are tolerated, because a registry may be briefly unavailable. */
+const IMAGE_PULL_GRACE_MS = 20_000;
 
 export interface Instances extends Pick<Generation, 'generation' | 'first' | 'count'> {
   readonly service: string;
 }
 
 /**
- * Returns once instances run, pass their own probes and answer when they are asked at their own addresses: what probes
- * say is not enough.
+ * Checks that instances are running, pass their probes, and respond to a direct health check at their pod IP.
  *
- * @param explains with the events of one that does not run, for which an API server reads all events of the namespace
- * @throws {ZonewrightError} `GateFailed` for what cannot come true
+ * @param withEvents adds a failing pod's events to the wait reason. This is expensive, because the API server scans
+ *   all events in the namespace.
+ * @throws {NotYet} while an instance is not healthy yet
+ * @throws {ZonewrightError} `GateFailed` if an instance is crash-looping or its image cannot be pulled
  */
 export async function mustBeWell(
   cluster: Cluster,
   instances: Instances,
   health: HealthCheck,
   signal: AbortSignal,
-  explains = true,
+  withEvents = true,
 ): Promise<void> {
-  const pods = await mustRun(cluster, instances, explains);
+  const pods = await requireRunning(cluster, instances, withEvents);
   const answers = await Promise.all(pods.map((pod) => askInstance(pod.ip, health, signal)));
   const bad = answers.flatMap((answer, at) =>
     answer === undefined ? [] : [`${instances.service}@${pods[at]?.number}: ${answer}`],
@@ -42,31 +43,35 @@ export async function mustBeWell(
     throw new NotYet(`waiting for instances to be healthy: ${bad.slice(0, 5).join('; ')}`, DELAY_MS);
 }
 
-async function mustRun(cluster: Cluster, instances: Instances, explains: boolean): Promise<readonly Pod[]> {
+async function requireRunning(
+  cluster: Cluster,
+  instances: Instances,
+  withEvents: boolean,
+): Promise<readonly Pod[]> {
   const { service, generation } = instances;
   const pods = (await listPods(cluster, service, generation)).filter(({ isLeaving }) => !isLeaving);
   const wanted = numbersOf(instances);
   const here = pods.filter(({ number }) => wanted.includes(number));
-  await mustBePossible(cluster, service, here);
+  await failIfUnrecoverable(cluster, service, here);
   const missing = wanted.length - here.filter(({ isUp }) => isUp).length;
   if (missing === 0) return here;
   const [first] = here.filter(({ isUp }) => !isUp);
-  const why = first && (explains ? await whyDown(cluster, first) : whyNotUp(first.status, []));
-  const because = first ? `${service}@${first.number}: ${why}` : 'not made yet';
+  const why = first && (withEvents ? await whyDown(cluster, first) : whyNotUp(first.status, []));
+  const because = first ? `${service}@${first.number}: ${why}` : 'not created yet';
   throw new NotYet(`waiting for ${missing} of ${wanted.length} instances to run: ${because}`, DELAY_MS);
 }
 
 const whyDown = ({ core }: Cluster, { uid, status }: Pod): Promise<string> =>
   whyPodIsDown(core, { namespace: NAMESPACE, uid, status });
 
-async function mustBePossible(cluster: Cluster, service: string, pods: readonly Pod[]): Promise<void> {
-  const isLate = ageMs() > IMAGE_PATIENCE_MS;
+async function failIfUnrecoverable(cluster: Cluster, service: string, pods: readonly Pod[]): Promise<void> {
+  const isLate = ageMs() > IMAGE_PULL_GRACE_MS;
   const unpullable = isLate ? pods.find(({ lacksImage }) => lacksImage) : undefined;
   const crashing = pods.find(({ restarts, isUp }) => restarts >= MAX_RESTARTS && !isUp);
-  const hopeless = unpullable ?? crashing;
-  if (hopeless === undefined) return;
-  const { number, node } = hopeless;
-  const because = await whyDown(cluster, hopeless);
+  const unrecoverable = unpullable ?? crashing;
+  if (unrecoverable === undefined) return;
+  const { number, node } = unrecoverable;
+  const because = await whyDown(cluster, unrecoverable);
   throw new ZonewrightError('GateFailed', `${service}@${number} cannot run: ${because}`, {
     details: { instance: number, node },
   });

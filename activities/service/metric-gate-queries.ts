@@ -6,12 +6,12 @@ import { boundText, type Gate } from '../../domain/services/spec/strategy.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { GateAccess } from './access.ts';
 
-/** Of a zone that is monitored, on its border, where its worker is, too. */
-const OWN = 'http://127.0.0.1:9090';
-const AGAIN_MS = 5_000;
-const ANSWER_MS = 10_000;
+/** Default URL: a monitored zone's Prometheus runs on the border, next to this Temporal worker. */
+const ZONE_PROMETHEUS = 'http://127.0.0.1:9090';
+const RETRY_DELAY_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 
-/** A moment, and the value then as Prometheus writes it: `NaN` and `+Inf` are no numbers in JSON. */
+/** A timestamp and a value. Prometheus sends values as strings, because JSON has no `NaN` or `+Inf`. */
 const sample = z.tuple([z.number(), z.string().transform((text) => Number(text.replace('Inf', 'Infinity')))]);
 /** https://prometheus.io/docs/prometheus/latest/querying/api/#expression-query-result-formats */
 const numbersSchema = z.discriminatedUnion('resultType', [
@@ -20,21 +20,21 @@ const numbersSchema = z.discriminatedUnion('resultType', [
 ]);
 const answerSchema = z.object({ data: z.looseObject({ resultType: z.string() }) });
 
-/** What to do about the other types of result. A vector that holds no numbers holds native histograms. */
+/** Hints for unsupported result types. A vector without numbers contains native histograms. */
 const NOT_NUMBERS: Readonly<Record<string, string>> = {
   matrix: 'a range vector; wrap it in a function such as rate() or max_over_time()',
   vector: 'histograms; wrap it in a function such as histogram_quantile()',
 };
 
 export const serviceGateQueries = (access: GateAccess) => ({
-  /** Returns when every value of a query is within its bound. Waits while there is no data. */
-  'service.gate': asActivity('ask Prometheus', async (gate: Gate): Promise<void> => {
+  /** Evaluates a metric gate. Fails if any value of the query is out of bounds, and waits while there is no data. */
+  'service.gate': asActivity('query Prometheus', async (gate: Gate): Promise<void> => {
     const { query, below, above = -Infinity } = gate;
-    const all = await ask(gate, await credentialsOf(gate, access), Context.current().cancellationSignal);
-    // NaN is 0/0, or a quantile of no observations: no data, like a series that is absent.
+    const all = await runQuery(gate, await credentialsOf(gate, access), Context.current().cancellationSignal);
+    // NaN comes from 0/0 or a quantile without observations, so treat it as no data.
     const values = all.filter((value) => !Number.isNaN(value));
     if (values.length === 0)
-      throw new NotYet(`nothing is measured of ${query}${all.length > 0 ? ': it is NaN' : ''}`, AGAIN_MS);
+      throw new NotYet(`no data for ${query}${all.length > 0 ? ': it is NaN' : ''}`, RETRY_DELAY_MS);
     const wrong = values.find((value) => (below === undefined ? value <= above : value >= below));
     if (wrong !== undefined)
       throw new ZonewrightError('GateFailed', `${query} is ${wrong}, expected ${boundText(gate)}`);
@@ -43,7 +43,7 @@ export const serviceGateQueries = (access: GateAccess) => ({
 
 interface Credentials {
   readonly headers: Readonly<Record<string, string>>;
-  /** Removes them from a server's text, which ends up in the history. */
+  /** Removes the credentials from a server response, which may end up in the workflow history. */
   readonly redact: (text: string) => string;
 }
 
@@ -52,7 +52,8 @@ async function credentialsOf({ auth }: Gate, { gateSecret }: GateAccess): Promis
   const { secret, username } = auth;
   // Prometheus trims its own password and token files too.
   const value = (await gateSecret?.(secret))?.trim();
-  if (value === undefined) throw new NotYet(`the border has not received secret "${secret}" yet`, AGAIN_MS);
+  if (value === undefined)
+    throw new NotYet(`the border has not received secret "${secret}" yet`, RETRY_DELAY_MS);
   const token = username === undefined ? value : Buffer.from(`${username}:${value}`).toString('base64');
   // fetch would refuse the header and quote it in its error.
   if (value === '' || !/^[ -~]+$/.test(token))
@@ -66,30 +67,35 @@ async function credentialsOf({ auth }: Gate, { gateSecret }: GateAccess): Promis
   };
 }
 
-async function ask(gate: Gate, { headers, redact }: Credentials, cancelled: AbortSignal): Promise<number[]> {
-  const { prometheus = OWN, query, auth } = gate;
+async function runQuery(
+  gate: Gate,
+  { headers, redact }: Credentials,
+  cancelled: AbortSignal,
+): Promise<number[]> {
+  const { prometheus = ZONE_PROMETHEUS, query, auth } = gate;
   const url = new URL('api/v1/query', prometheus.endsWith('/') ? prometheus : `${prometheus}/`);
-  const signal = AbortSignal.any([cancelled, AbortSignal.timeout(ANSWER_MS)]);
-  const silent = (error: unknown): never => {
+  const signal = AbortSignal.any([cancelled, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
+  const unreachable = (error: unknown): never => {
     cancelled.throwIfAborted();
-    throw new NotYet(`no answer from ${url.origin}: ${reasonOf(error)}`, AGAIN_MS);
+    throw new NotYet(`no response from ${url.origin}: ${reasonOf(error)}`, RETRY_DELAY_MS);
   };
   const body = new URLSearchParams({ query });
-  const answer = await fetch(url, { method: 'POST', headers, body, signal }).catch(silent);
-  const text = await answer.text().catch(silent);
+  const answer = await fetch(url, { method: 'POST', headers, body, signal }).catch(unreachable);
+  const text = await answer.text().catch(unreachable);
   const { status } = answer;
   if (status === 400 || status === 422)
     throw new ZonewrightError(
       'GateFailed',
-      `Prometheus cannot answer ${query}: ${redact(text).slice(0, 300)}`,
+      `Prometheus cannot evaluate ${query}: ${redact(text).slice(0, 300)}`,
     );
   if (status === 401 || status === 403) {
-    const why = auth === undefined ? 'the gate has no "auth"' : `it refuses secret "${auth.secret}"`;
-    throw new NotYet(`${url.origin} answers ${status}: ${why}`, AGAIN_MS);
+    const why = auth === undefined ? 'the metric gate has no "auth"' : `it rejects secret "${auth.secret}"`;
+    throw new NotYet(`${url.origin} returned HTTP ${status}: ${why}`, RETRY_DELAY_MS);
   }
-  if (!answer.ok) throw new NotYet(`${url.origin} answers ${status}`, AGAIN_MS);
+  if (!answer.ok) throw new NotYet(`${url.origin} returned HTTP ${status}`, RETRY_DELAY_MS);
   const data = resultIn(text);
-  if (data === undefined) throw new NotYet(`${url.origin} does not answer like Prometheus`, AGAIN_MS);
+  if (data === undefined)
+    throw new NotYet(`${url.origin} did not return a Prometheus query result`, RETRY_DELAY_MS);
   return numbersIn(data, query);
 }
 

@@ -6,7 +6,7 @@ import type { ServicesAccess } from './access.ts';
 import { definitionsIn } from './definitions.ts';
 import { connectCluster, listSets } from './stateful-sets.ts';
 
-/** Whom the zone's own Prometheus is to ask of its services at this moment, by their `monitoring_endpoints`. */
+/** Lists the current scrape targets for the zone's Prometheus, based on each service's `monitoring_endpoints`. */
 export async function targetsIn(
   { discovery, kubernetes }: ServicesAccess,
   zone: string,

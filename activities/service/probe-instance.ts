@@ -3,13 +3,13 @@ import { Agent, fetch } from 'undici';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 
-/** The kubelet verifies no certificate either: it is asked whether somebody is well, and not who it is. */
-const anybody = new Agent({ connect: { rejectUnauthorized: false } });
+/** Skips certificate verification, as kubelet probes do: this checks health, not identity. */
+const insecureAgent = new Agent({ connect: { rejectUnauthorized: false } });
 
 /**
- * Asks an instance at its own address, over the pod network.
+ * Runs a health check against an instance's pod IP.
  *
- * @returns why it is not well; `undefined` when it is
+ * @returns why the instance is unhealthy, or `undefined` if it is healthy
  */
 export async function askInstance(
   address: string,
@@ -23,10 +23,10 @@ export async function askInstance(
     else {
       const limit = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
       const url = `${secure ? 'https' : 'http'}://${address}:${port}${path}`;
-      const answer = await fetch(url, { signal: limit, redirect: 'manual', dispatcher: anybody });
+      const answer = await fetch(url, { signal: limit, redirect: 'manual', dispatcher: insecureAgent });
       await answer.body?.cancel();
-      // As the kubelet counts them.
-      if (answer.status < 200 || answer.status >= 400) return `${path} answers ${answer.status}`;
+      // Same success range as kubelet probes.
+      if (answer.status < 200 || answer.status >= 400) return `${path} returned HTTP ${answer.status}`;
     }
     return undefined;
   } catch (error) {
@@ -42,6 +42,6 @@ const connects = (host: string, port: number, timeout: number): Promise<void> =>
       socket.destroy();
       resolve();
     });
-    socket.once('timeout', () => socket.destroy(new Error(`no answer within ${timeout / 1_000} s`)));
+    socket.once('timeout', () => socket.destroy(new Error(`no response within ${timeout / 1_000} s`)));
     socket.once('error', reject);
   });

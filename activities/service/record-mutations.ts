@@ -26,17 +26,17 @@ import { asActivity } from '../runtime/failures.ts';
 
 export interface ServicesNote extends ServicesName {
   readonly at: string;
-  /** What is now so; `null` for a service that is no more. */
+  /** The new state of each changed service, or `null` for a removed one. */
   readonly services: Readonly<Record<string, RecordedService | null>>;
-  /** Who had them changed, and why, where each is as it was specified: a revision to look at and to go back to. */
+  /** Who requested the change, and why. If set, each service also gets a revision that users can roll back to. */
   readonly revisedBy?: Pick<Revision, 'actor' | 'reason'>;
 }
 
-/** The record of a zone's services: for people and plans; what runs is what the zone itself says. */
+/** Updates a zone's services record. Users and planners read it, but the cluster is the source of truth. */
 export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
-  /** Writes who runs the services of workers that are gone. */
+  /** Updates the recorded placement of services whose worker nodes have been removed. */
   'services.moved': asActivity(
-    'write where services run',
+    'record the service placement',
     async ({ at, ...name }: ServicesName & { readonly at: string }) => {
       const { manifest, stored } = await readZoneServices(s3, name, Context.current().cancellationSignal);
       const moved = movedServices(zoneStateOf(manifest, stored?.record));
@@ -46,13 +46,13 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
     },
   ),
 
-  /** Keeps the services that a zone has as those that another one shall have. @returns their hash, for `ApplyServices` */
+  /** Stores one zone's service specs as the desired services of another. Returns their hash, for `ApplyServices`. */
   'services.copy': asActivity(
     'copy services',
     async ({ bucket, from, to }: { readonly bucket: string; readonly from: string; readonly to: string }) => {
       const signal = Context.current().cancellationSignal;
-      const groundIn = (zone: string) => readActiveZoneState(s3, { bucket, zone }, signal);
-      const [old, next] = await Promise.all([groundIn(from), groundIn(to)]);
+      const readState = (zone: string) => readActiveZoneState(s3, { bucket, zone }, signal);
+      const [old, next] = await Promise.all([readState(from), readState(to)]);
       const { digest, text } = servicesText(withRegistrations(next, specsOf(old)));
       await planStore(s3, bucket).write(servicesKey(digest), text, signal);
       return digest;
@@ -71,23 +71,28 @@ export const servicesRecordMutations = ({ s3 }: Pick<Clients, 's3'>) => ({
     },
   ),
 
+  /** Writes changed services to the record and, if `revisedBy` is set, adds a revision for each. */
   'services.note': asActivity(
-    'write what a zone has',
+    'update the services record',
     async ({ at, services, revisedBy, ...name }: ServicesNote) => {
       const signal = Context.current().cancellationSignal;
       const { manifest, stored } = await readZoneServices(s3, name, signal);
       const current = currentRecord(manifest, stored?.record);
-      const next: ServicesRecord = { ...current, updatedAt: at, services: noted(current.services, services) };
+      const next: ServicesRecord = {
+        ...current,
+        updatedAt: at,
+        services: applyChanges(current.services, services),
+      };
       const key = { bucket: name.bucket, key: servicesRecordKey(name.zone) };
       await writeSeen(s3, key, next, stored?.etag);
       for (const [service, one] of Object.entries(services))
         if (one && revisedBy)
-          await noteRevision(s3, { ...name, service }, current.zoneCreatedAt, { ...one, ...revisedBy });
+          await addRevision(s3, { ...name, service }, current.zoneCreatedAt, { ...one, ...revisedBy });
     },
   ),
 });
 
-async function noteRevision(
+async function addRevision(
   s3: S3Client,
   { bucket, zone, service }: ServicesName & { readonly service: string },
   zoneCreatedAt: string,
@@ -107,10 +112,10 @@ async function noteRevision(
   );
 }
 
-/** Thirty specifications of some kilobytes each. */
+/** Enough for thirty service specs of several kilobytes each. */
 const MAX_REVISIONS_BYTES = 4 * 1_048_576;
 
-const noted = (
+const applyChanges = (
   services: ServicesRecord['services'],
   changes: ServicesNote['services'],
 ): ServicesRecord['services'] => {

@@ -8,8 +8,8 @@ import { asActivity } from '../runtime/failures.ts';
 type Aws = Pick<Clients, 'ec2' | 's3'>;
 
 /**
- * Service operations query the border and correct the record before they plan, so the check in `plan.make` would be too late.
- * They begin with one of the two activities below.
+ * Service operations query the border and correct the record before planning, so the check in `plan.make` would come
+ * too late. They always start with one of the two activities below, which therefore run it too.
  */
 async function checkBorders(clients: Aws, name: ServicesName): Promise<void> {
   const { info, cancellationSignal } = Context.current();
@@ -19,23 +19,23 @@ async function checkBorders(clients: Aws, name: ServicesName): Promise<void> {
 }
 
 export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
-  /** What is recorded of some services. */
+  /** Returns the recorded state of the given services. */
   'services.ground': asActivity(
-    'read what a zone has',
+    'read the services record',
     async ({
       services,
       ...name
     }: ServicesName & { readonly services: readonly string[] }): Promise<Pick<ZoneState, 'recorded'>> => {
-      const ground = await readActiveZoneState(s3, name, Context.current().cancellationSignal);
+      const state = await readActiveZoneState(s3, name, Context.current().cancellationSignal);
       await checkBorders({ ec2, s3 }, name);
-      const recorded = Object.entries(ground.recorded).filter(([service]) => services.includes(service));
+      const recorded = Object.entries(state.recorded).filter(([service]) => services.includes(service));
       return { recorded: Object.fromEntries(recorded) };
     },
   ),
 
-  /** Names of all services that a zone has, and of those that were sent where a hash of them is given. */
+  /** Returns the names of the zone's services, plus those in the uploaded services file if its hash is given. */
   'services.names': asActivity(
-    'read which services there are',
+    'list the services',
     async ({ services, ...name }: ServicesName & { readonly services?: string }): Promise<string[]> => {
       const signal = Context.current().cancellationSignal;
       const { recorded } = await readActiveZoneState(s3, name, signal);

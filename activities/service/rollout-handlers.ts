@@ -31,7 +31,7 @@ import { routingOf } from './current-routing.ts';
 type Plan = PlanOf<'service-generation'>;
 type Ref = RefOf<'service-generation'>;
 
-/** Its removal is what takes instances back that are announced already: see `retreat`. */
+/** Handler for a generation's StatefulSet. `remove` deregisters and drains the instances before deleting it. */
 export function serviceGenerationHandler(
   access: ServicesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
@@ -54,8 +54,8 @@ export function serviceGenerationHandler(
         annotations: { [OPERATION_ANNOTATION]: owner.operation },
       });
       const { apps } = connectCluster(access.kubernetes, signal);
-      const made = await apps.createNamespacedStatefulSet({ namespace: NAMESPACE, body });
-      return { id: made.metadata?.uid ?? '' };
+      const created = await apps.createNamespacedStatefulSet({ namespace: NAMESPACE, body });
+      return { id: created.metadata?.uid ?? '' };
     },
 
     async remove(_ref, plan, { signal }) {
@@ -73,14 +73,17 @@ export function serviceGenerationHandler(
           body: { propagationPolicy: 'Foreground', preconditions: { uid: set.uid } },
         });
       const { length } = await listPods(cluster, service, generation);
-      throw new NotYet(`waiting until ${name} and ${length} instances of it have ended`, pollMs);
+      throw new NotYet(
+        `waiting until StatefulSet ${name} and its ${length} instances have terminated`,
+        pollMs,
+      );
     },
 
     leftovers: 'with its parent',
   };
 }
 
-/** Notes who lets a generation grow; `service.grow` starts the instances, and the removal takes them back. */
+/** Provides the undo for a scale-up. `create` records the operation, `service.grow` scales up, `remove` reverts it. */
 export function serviceGrowthHandler(
   access: ServicesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
@@ -118,7 +121,7 @@ export function serviceGrowthHandler(
       const pods = await podsFrom(cluster, set, plan);
       if (pods.length > 0)
         throw new NotYet(
-          `waiting until ${pods.length} of ${instancesText(plan.service, plan)} have ended`,
+          `waiting until ${pods.length} of ${instancesText(plan.service, plan)} have terminated`,
           pollMs,
         );
       const annotations = { [noteOf(GROWN, plan)]: null, [UNROUTED]: null };
@@ -129,16 +132,17 @@ export function serviceGrowthHandler(
   };
 }
 
-type PlanInServiceWithdrawal = PlanOf<'service-withdrawal'>;
+type DeregistrationPlan = PlanOf<'service-withdrawal'>;
 
+/** Handler that deregisters instances from discovery, so routers stop sending traffic. The undo registers them. */
 export function serviceWithdrawalHandler(
   access: ServicesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
-): ResourceHandler<PlanInServiceWithdrawal, RefOf<'service-withdrawal'>> {
+): ResourceHandler<DeregistrationPlan, RefOf<'service-withdrawal'>> {
   return {
     async describe(plan, { owner, signal }) {
       const set = await readSet(connectCluster(access.kubernetes, signal), plan.service, plan.generation);
-      const mine = notesOf(plan).some((note) => set?.annotations[note] === owner.operation);
+      const mine = annotationKeys(plan).some((note) => set?.annotations[note] === owner.operation);
       return set && mine ? [{ ref: { id: set.name }, owned: set.isOurs, attempt: 0, mismatch: [] }] : [];
     },
 
@@ -150,18 +154,18 @@ export function serviceWithdrawalHandler(
       if (!set)
         throw new ZonewrightError(
           'GateFailed',
-          `Cannot withdraw ${instancesText(service, plan)}: "${name}" is gone`,
+          `Cannot deregister ${instancesText(service, plan)}: StatefulSet "${name}" no longer exists`,
         );
       mustNotBeMissed(service, await routingOf(access, service), numbersOf(plan), keep);
-      const [withdrawing, returning] = notesOf(plan);
+      const [withdrawing, returning] = annotationKeys(plan);
       const annotations = { [withdrawing]: owner.operation, [returning]: null };
-      // Pods that are made meanwhile are born withdrawn, but for those of a set of which some stay.
-      const born = leftOf(set, plan) === 0 ? { withdrawn: owner.operation } : {};
-      await changeSet(cluster, name, { annotations, ...born });
+      // If the whole StatefulSet is affected, also annotate the pod template, so new pods start deregistered.
+      const template = leftOf(set, plan) === 0 ? { withdrawn: owner.operation } : {};
+      await changeSet(cluster, name, { annotations, ...template });
       return { id: name };
     },
 
-    /** Withdraws each pod that is not yet: a crash may have left some of them announced. */
+    /** Deregisters every pod that is still registered, including any that a crashed attempt missed. */
     async complete(ref, plan, { owner, signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
       const set = await readSet(cluster, plan.service, plan.generation);
@@ -176,12 +180,13 @@ export function serviceWithdrawalHandler(
       const cluster = connectCluster(access.kubernetes, signal);
       const set = await readSet(cluster, plan.service, plan.generation);
       if (!set) return;
-      const [withdrawing, returning] = notesOf(plan);
+      const [withdrawing, returning] = annotationKeys(plan);
       const operation = set.annotations[withdrawing] ?? set.annotations[returning] ?? null;
       const annotations = { [withdrawing]: null, [returning]: operation };
       await changeSet(cluster, ref.id, { annotations, withdrawn: null });
       const routing = await routingOf(access, plan.service);
-      const because = (await callBack(cluster, set, plan, routing)) ?? unreturned(plan, routing);
+      const because =
+        (await reregisterPods(cluster, set, plan, routing)) ?? reregistrationWaitReason(plan, routing);
       if (because !== undefined) throw new NotYet(because, pollMs);
       await changeSet(cluster, ref.id, { annotations: { [returning]: null } });
     },
@@ -190,39 +195,41 @@ export function serviceWithdrawalHandler(
   };
 }
 
-const notesOf = (plan: PlanInServiceWithdrawal) =>
+const annotationKeys = (plan: DeregistrationPlan) =>
   [noteOf(WITHDRAWING, plan), noteOf(RETURNING, plan)] as const;
 
 /**
- * Lets pods be announced again, each once it has left routers: whose node hears that it goes and that it stays in one
- * breath is taken for returned, and gone a moment later. Returns who is waited for.
+ * Lets pods register again, each only after routers have dropped it. Otherwise a pod would count as registered again
+ * while its deregistration is still on the way. Returns the wait reason, if any.
  */
-async function callBack(
+async function reregisterPods(
   cluster: Cluster,
   set: StatefulSet,
-  plan: PlanInServiceWithdrawal,
+  plan: DeregistrationPlan,
   { hosts, frozenSince }: Routing,
 ): Promise<string | undefined> {
   const pods = await podsFrom(cluster, set, plan);
   const withdrawn = pods.filter(({ isWithdrawn, isLeaving }) => isWithdrawn && !isLeaving);
-  // Where all presence is lost nobody leaves.
+  // While routing is frozen, routers drop no instances, so there is nothing to wait for.
   const isRouted = ({ number }: Pod) => frozenSince === undefined && hosts.has(number);
   await Promise.all(withdrawn.map((pod) => isRouted(pod) || withdrawPod(cluster, pod, null)));
   const late = withdrawn.filter(isRouted).map(({ number }) => `${plan.service}@${number}`);
-  return late.length > 0 ? `waiting until ${late.join(', ')} left routers, to come back` : undefined;
+  return late.length > 0
+    ? `waiting for routers to drop ${late.join(', ')} before registering them again`
+    : undefined;
 }
 
-/** Why not as many are announced again as were, and known to every router. */
-function unreturned(plan: PlanInServiceWithdrawal, routing: Routing): string | undefined {
+/** Returns the wait reason until as many instances are registered as before and every router has loaded them. */
+function reregistrationWaitReason(plan: DeregistrationPlan, routing: Routing): string | undefined {
   const back = numbersOf(plan).filter((number) => routing.hosts.has(number)).length;
   const text = instancesText(plan.service, plan);
   if (back < plan.announced)
-    return `waiting until ${plan.announced} of ${text} are announced again: ${back} are (${WITHDRAWN_ANNOTATION} is off)`;
+    return `waiting until ${plan.announced} of ${text} are registered again: ${back} are (${WITHDRAWN_ANNOTATION} has been removed)`;
   const late = behind(routing);
   return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;
 }
 
-/** Stops none that is still announced: it refuses, since only a plan in the wrong order asks for that. */
+/** Handler that scales a generation down. Fails if an instance is still registered, which means a misordered plan. */
 export function serviceShrinkHandler(
   access: ServicesAccess,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
@@ -244,14 +251,14 @@ export function serviceShrinkHandler(
       if (!set)
         throw new ZonewrightError(
           'GateFailed',
-          `Cannot stop ${instancesText(service, plan)}: "${name}" is gone`,
+          `Cannot stop ${instancesText(service, plan)}: StatefulSet "${name}" no longer exists`,
         );
       const pods = await podsFrom(cluster, set, plan);
       const open = pods.filter(({ number, isWithdrawn }) => !isWithdrawn || routing.hosts.has(number));
       if (open.length > 0)
         throw new ZonewrightError(
           'GateFailed',
-          `Cannot stop ${open.map(({ number }) => `${service}@${number}`).join(', ')}: still announced`,
+          `Cannot stop ${open.map(({ number }) => `${service}@${number}`).join(', ')}: still registered`,
         );
       await changeSet(cluster, name, {
         replicas: leftOf(set, plan),
@@ -260,17 +267,20 @@ export function serviceShrinkHandler(
       return { id: name };
     },
 
-    /** Until all were told to end, which nothing takes back: their nodes see to the rest. */
+    /** Waits until all the pods are terminating. That is irreversible, and the kubelets do the rest. */
     async complete(ref, plan, { signal }) {
       const cluster = connectCluster(access.kubernetes, signal);
       const set = await readSet(cluster, plan.service, plan.generation);
       const open = set ? (await podsFrom(cluster, set, plan)).filter(({ isLeaving }) => !isLeaving) : [];
       if (open.length > 0)
-        throw new NotYet(`waiting until ${open.map(({ name }) => name).join(', ')} are told to end`, pollMs);
+        throw new NotYet(
+          `waiting until ${open.map(({ name }) => name).join(', ')} start terminating`,
+          pollMs,
+        );
       return ref;
     },
 
-    /** Starts as many again as there were; where all had stopped they are born withdrawn. */
+    /** Scales back up. If the whole generation had stopped, the new pods start deregistered. */
     async remove(ref, plan, { signal }) {
       if (!plan) return;
       const cluster = connectCluster(access.kubernetes, signal);
@@ -279,7 +289,7 @@ export function serviceShrinkHandler(
       if (!set) return;
       const replicas = leftOf(set, plan) + plan.count;
       if (set.replicas < replicas) await changeSet(cluster, ref.id, { replicas });
-      // A controller that does not know it yet may still end who seems to run.
+      // Until the controller has observed the new replica count, it may still delete pods that look healthy.
       const isKnown = set.replicas >= replicas && set.isObserved;
       const pods = isKnown ? await podsFrom(cluster, set, plan) : [];
       const back = pods.filter(({ isUp, isLeaving }) => isUp && !isLeaving).length;

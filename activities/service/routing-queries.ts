@@ -15,29 +15,29 @@ import { connectCluster, listPods } from './stateful-sets.ts';
 
 const DELAY_MS = 1_000;
 
-/** `frozenSince` instead of what was waited for: all presence is lost, and somebody shall be told. */
+/** Result of waiting for routers. `frozenSince` means the wait ended early because all registrations were lost. */
 export interface Routed {
   readonly revision: number;
   readonly frozenSince?: string;
 }
 
 export interface Announced extends Routed {
-  /** How all instances of the service are. */
+  /** Instance counts of all the service's generations. */
   readonly generations: FoundService['generations'];
 }
 
-interface Draining {
+interface ConnectionDrainInput {
   readonly service: string;
   readonly going: readonly Pick<Instances, 'first' | 'count'>[];
   readonly drainSeconds: number;
 }
-interface Drained {
-  /** Routers that were not waited for to the end. */
+interface ConnectionDrainResult {
+  /** Routers that still had open connections when the drain timed out. */
   readonly cut: readonly string[];
   readonly frozenSince?: string;
 }
 
-/** Waits for what is announced of instances, and for what routers make of it. */
+/** Activities that wait for instances to register in discovery and for routers to load the changes. */
 export const serviceRoutingQueries = (access: ServicesAccess) => {
   const cluster = () => connectCluster(access.kubernetes, Context.current().cancellationSignal);
   const routed = (
@@ -54,58 +54,63 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
       if (late.length > 0) throw new NotYet(`waiting for routers: ${late.join('; ')}`, DELAY_MS);
       return { revision };
     });
-  const mustBeProjected = async (service: string, isRouted: boolean): Promise<void> => {
+  const requireRegistered = async (service: string, isRouted: boolean): Promise<void> => {
     const [pods, routing] = await Promise.all([listPods(cluster(), service), routingOf(access, service)]);
     const serving = pods.filter(({ isUp, isLeaving, isWithdrawn }) => isUp && !isLeaving && !isWithdrawn);
     const missing = serving.filter(({ number, ip }) => !isAt(ip, routing.hosts.get(number)));
     if (missing.length > 0)
-      throw new NotYet(`waiting until ${missing.map(({ name }) => name).join(', ')} are announced`, DELAY_MS);
+      throw new NotYet(
+        `waiting until ${missing.map(({ name }) => name).join(', ')} are registered`,
+        DELAY_MS,
+      );
     if (!isRouted) return;
     if (routing.unreached !== undefined) throw new NotYet(routing.unreached, DELAY_MS);
     const late = behind(routing);
     if (late.length > 0) throw new NotYet(`waiting for routers: ${late.join('; ')}`, DELAY_MS);
   };
-  /** Why fewer than so many serve, by what the others say of themselves. */
+  /** Returns the wait reason while fewer than `atLeast` instances are routed, including why a pod is down. */
   const missing = async (service: string, atLeast: number): Promise<string | undefined> => {
     const [pods, routing] = await Promise.all([listPods(cluster(), service), routingOf(access, service)]);
     const late = behind(routing);
     if (routing.hosts.size >= atLeast)
       return late.length > 0 ? `waiting for routers: ${late.join('; ')}` : undefined;
-    const ill = pods.find(({ isUp }) => !isUp);
-    const why = ill ? `${ill.name}: ${await whyPodIsDown(cluster().core, ill)}` : 'others are not made yet';
-    return `${routing.hosts.size} of ${atLeast} instances of ${service} serve (${why})`;
+    const unhealthy = pods.find(({ isUp }) => !isUp);
+    const why = unhealthy
+      ? `${unhealthy.name}: ${await whyPodIsDown(cluster().core, unhealthy)}`
+      : 'the others are not created yet';
+    return `${routing.hosts.size} of ${atLeast} instances of ${service} are serving (${why})`;
   };
   return {
     /**
-     * Waits until at least so many of these are announced, where their pods are, and every router knows them; says how
-     * all instances of the service are then.
+     * Waits until `atLeast` of these instances are registered at their pod IPs and every router has loaded them.
+     * Returns the instance counts of all generations.
      */
     'service.announced': asActivity(
-      'wait for presence',
+      'wait for instances to register',
       async ({ atLeast, ...instances }: Instances & { readonly atLeast: number }): Promise<Announced> => {
         const { service } = instances;
-        const seen = await routed(service, async ({ hosts, unreached }) => {
+        const result = await routed(service, async ({ hosts, unreached }) => {
           const pods = await listPods(cluster(), service);
           const own = pods
             .filter(({ number, ip }) => isAt(ip, hosts.get(number)))
             .map(({ number }) => number);
-          const there = numbersOf(instances).filter((number) => own.includes(number)).length;
-          if (there >= atLeast) return unreached;
-          return `waiting until ${atLeast} of ${instancesText(service, instances)} are announced: ${there} are`;
+          const registered = numbersOf(instances).filter((number) => own.includes(number)).length;
+          if (registered >= atLeast) return unreached;
+          return `waiting until ${atLeast} of ${instancesText(service, instances)} are registered: ${registered} are`;
         });
         const { generations } = await lookAtService(access, service, Context.current().cancellationSignal);
-        return { ...seen, generations };
+        return { ...result, generations };
       },
     ),
 
-    /** Waits until every router knows a service as its definition says. */
+    /** Waits until every router has loaded the service's current definition. */
     'service.reached': asActivity('wait for routers', async ({ service }: { readonly service: string }) =>
       routed(service, ({ unreached }) => unreached),
     ),
 
-    /** Waits until every instance that runs, whoever started it, is announced; `routed`: and known to every router. */
+    /** Waits until all ready instances of the services are registered and, if `routed` is set, loaded by routers. */
     'services.projected': asActivity(
-      'wait for presence',
+      'wait for instances to register',
       async ({
         services,
         routed: isRouted,
@@ -114,12 +119,12 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
         readonly routed?: boolean;
       }) => {
         await keepLooking(access, () =>
-          Promise.all(services.map((service) => mustBeProjected(service, isRouted === true))),
+          Promise.all(services.map((service) => requireRegistered(service, isRouted === true))),
         );
       },
     ),
 
-    /** Waits until at least so many instances of each service are known to every router, whichever they are. */
+    /** Waits until every router has loaded at least `strength[service]` instances of each service. */
     'services.routed': asActivity(
       'wait for services',
       async ({ strength }: { readonly strength: Readonly<Record<string, number>> }) => {
@@ -134,23 +139,30 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
     ),
 
     /**
-     * Waits until none of these is announced, no router's configuration has them, and none of its processes can send
-     * anything to them any more; for the latter as long as it is told to, counted from when they were unknown.
+     * Waits until the instances are deregistered, every router has dropped them, and their connections have closed.
+     * The last stage is limited to `drainSeconds`, counted from when the routers dropped them.
      */
-    'service.drained': asActivity('drain', ({ service, going, drainSeconds }: Draining): Promise<Drained> =>
-      keepLooking(access, async () => {
-        const routing = await routingOf(access, service);
-        const { frozenSince } = routing;
-        if (frozenSince !== undefined) return { cut: [], frozenSince };
-        const { because, note, open } = draining(routing, going.flatMap(numbersOf), noteOf(), drainSeconds);
-        beat({ draining: note ?? '' });
-        if (because === undefined) return { cut: open };
-        throw new NotYet(because, DELAY_MS);
-      }),
+    'service.drained': asActivity(
+      'drain connections',
+      ({ service, going, drainSeconds }: ConnectionDrainInput): Promise<ConnectionDrainResult> =>
+        keepLooking(access, async () => {
+          const routing = await routingOf(access, service);
+          const { frozenSince } = routing;
+          if (frozenSince !== undefined) return { cut: [], frozenSince };
+          const { because, note, open } = draining(
+            routing,
+            going.flatMap(numbersOf),
+            lastDrainState(),
+            drainSeconds,
+          );
+          beat({ draining: note ?? '' });
+          if (because === undefined) return { cut: open };
+          throw new NotYet(because, DELAY_MS);
+        }),
     ),
   };
 };
 
-/** Since when they are unknown to routers, and until when they may take: told from one attempt to the next. */
-const noteOf = (): string | undefined =>
+/** Reads the drain state (routing revision and deadline), which attempts pass on in their heartbeat details. */
+const lastDrainState = (): string | undefined =>
   (lastBeat() as { draining?: string } | undefined)?.draining || undefined;

@@ -24,21 +24,21 @@ import { refuseNewerFormat } from '../../domain/store/formats.ts';
 import { withDiscovery } from '../cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 
-/** What routers read of a service and how far each of them is, at one revision of the discovery etcd. */
+/** A consistent snapshot, from the discovery etcd, of a service's routing data and each router's progress. */
 export interface Routing {
   /** Addresses by instance number. */
   readonly hosts: ReadonlyMap<number, string>;
-  /** Revision of the last change of what routers read. */
+  /** Revision of the last change to the data that routers read. */
   readonly revision: number;
-  /** Since when nothing is taken out, because all presence of the service is lost. */
+  /** When routing was frozen because the service lost all its registrations. No instance is dropped while frozen. */
   readonly frozenSince: string | undefined;
   /**
-   * Borders by id, each with what its router says; `undefined` where it is silent. Of workers those that say something: one that
-   * is gone routes nobody, and one that comes knows nothing older.
+   * Router reports by machine. Every border is included, with `undefined` if its router does not report. Worker nodes
+   * are only included if they report: a removed node routes nothing, and a new one starts with current data.
    */
   readonly routers: ReadonlyMap<string, RouterReport | undefined>;
   readonly definition: Definition | undefined;
-  /** Why routers do not reach the service as its definition says; `undefined` when they do. */
+  /** Why routers cannot route to the service as defined, or `undefined` if they can. */
   readonly unreached: string | undefined;
 }
 
@@ -48,7 +48,7 @@ export const below = (prefix: string) => ({
 });
 const exactly = (key: string) => ({ key: Buffer.from(key) });
 
-/** @throws {InvalidInput} when the service has a definition that cannot be read: it is not as if there were none */
+/** @throws {InvalidInput} if the service's definition is unreadable, which must not be mistaken for a missing one */
 export const readRouting = (access: EtcdAccess, service: string): Promise<Routing> =>
   withDiscovery(access, async (client) => {
     const ranges = [
@@ -66,11 +66,11 @@ export const readRouting = (access: EtcdAccess, service: string): Promise<Routin
       success: ranges.map((request_range) => ({ request_range })),
       failure: [],
     });
-    const [told, changed, frozen, borders, routers, defined, problems, nodes] = responses.map(
+    const [serviceEntries, changed, frozen, borders, routers, defined, problems, nodes] = responses.map(
       (one) => (one.response_range as IRangeResponse).kvs,
     );
     const [reports, nodeReports] = [reportsIn(routers), reportsIn(nodes)];
-    const view = readServices((told ?? []).map(textsOf)).services.get(service);
+    const view = readServices((serviceEntries ?? []).map(textsOf)).services.get(service);
     const definition = defined?.[0] && definitionOf(service, defined[0].value.toString());
     return {
       hosts: new Map(Object.entries(view?.hosts ?? {}).map(([number, address]) => [Number(number), address])),
@@ -82,7 +82,7 @@ export const readRouting = (access: EtcdAccess, service: string): Promise<Routin
       ]),
       definition,
       unreached: isReached(definition, view)
-        ? takenOf(service, definition?.hostPort, new Map([...reports, ...nodeReports]))
+        ? portConflict(service, definition?.hostPort, new Map([...reports, ...nodeReports]))
         : reasonOf(service, problems?.[0]?.value.toString()),
     };
   });
@@ -92,22 +92,24 @@ const textsOf = ({ key, value }: IKeyValue) => ({ key: key.toString(), value: va
 const reportsIn = (entries: readonly IKeyValue[] = []): ReadonlyMap<string, RouterReport | undefined> =>
   new Map(entries.map(({ key, value }) => [lastOf(key), reportOf(value.toString())]));
 
-/** Why a router does not listen for a service. */
-function takenOf(
+/** Returns a wait reason if a router cannot listen on the service's port. */
+function portConflict(
   service: string,
   port: number | undefined,
   reports: ReadonlyMap<string, RouterReport | undefined>,
 ): string | undefined {
   const router = [...reports].find(([, report]) => port !== undefined && report?.taken?.includes(port));
-  return router && `waiting until routers reach "${service}": port ${port} of ${router[0]} is taken`;
+  return (
+    router && `waiting until routers can serve "${service}": port ${port} is already in use on ${router[0]}`
+  );
 }
 
-/** In a sentence; the projector says why it left something out. */
+/** Builds the wait reason from the problems that the projector has reported for the service. */
 function reasonOf(service: string, problems = '[]'): string {
   const known = problemSchema.array().safeParse(valueOf(problems)).data ?? [];
   const own = known.filter(({ key }) => key === definitionKey(service)).map(({ reason }) => reason);
   const why = own.join('; ') || 'the projector has not written it yet';
-  return `waiting until routers reach "${service}" as it is defined: ${why}`;
+  return `waiting until routers load the definition of "${service}": ${why}`;
 }
 
 const lastOf = (key: Buffer | string): string => key.toString().split('/').at(-1) ?? '';
@@ -119,7 +121,7 @@ function definitionOf(service: string, text: string): Definition {
   return parse(definitionSchema, value, what);
 }
 
-/** What is no JSON stays the text that it is, which no schema of ours takes. */
+/** Parses JSON. Returns invalid JSON as a plain string, which then fails schema validation. */
 export function valueOf(text: string): unknown {
   try {
     return JSON.parse(text);
@@ -128,7 +130,7 @@ export function valueOf(text: string): unknown {
   }
 }
 
-/** A router whose report cannot be read counts as silent: nobody goes on as if it had loaded anything. */
+/** An unreadable report counts as missing, so the router is never assumed to be up to date. */
 const reportOf = (text: string): RouterReport | undefined => routerReportSchema.safeParse(valueOf(text)).data;
 
 function sinceOf(text: string): string {
@@ -139,33 +141,37 @@ function sinceOf(text: string): string {
   }
 }
 
-/** True when what is announced is where the pod is: a node can announce what it does not run. */
+/** Returns true if the registered address is the pod's IP. A node could register an instance that it does not run. */
 export const isAt = (ip: string, host: string | undefined): boolean => host?.split(':')[0] === ip;
 
-/** Which routers have not loaded what is to be routed now, and why; none when all have. */
+/** Returns a message for each router that has not loaded the current revision. */
 export const behind = ({ revision, routers }: Routing): string[] =>
-  unless(routers, (report) => report.revision >= revision, `revision ${revision}`);
+  describeLateRouters(routers, (report) => report.revision >= revision, `revision ${revision}`);
 
-/** Which routers still have a process that may send requests to what is no longer routed since `revision`. */
+/** Returns a message for each router that still has a process with a configuration older than `revision`. */
 export const undrained = ({ routers }: Routing, revision: number): string[] =>
-  unless(routers, (report) => report.drained >= revision, `the end of connections from before ${revision}`);
+  describeLateRouters(
+    routers,
+    (report) => report.drained >= revision,
+    `the point where connections from before ${revision} are closed`,
+  );
 
-function unless(
+function describeLateRouters(
   routers: Routing['routers'],
-  isThere: (report: RouterReport) => boolean,
+  isUpToDate: (report: RouterReport) => boolean,
   what: string,
 ): string[] {
-  if (routers.size === 0) return ['no border is known'];
+  if (routers.size === 0) return ['no border is registered'];
   const late = [...routers].flatMap(([id, report]) => {
-    if (report === undefined) return [`router of ${id} is silent`];
-    if (isThere(report)) return [];
+    if (report === undefined) return [`router of ${id} is not reporting`];
+    if (isUpToDate(report)) return [];
     return [
       `router of ${id} is at ${report.revision}, not yet at ${what}${report.error ? `: ${report.error}` : ''}`,
     ];
   });
-  // Of hundreds of nodes.
-  return late.length > MOST_NAMED
-    ? [...late.slice(0, MOST_NAMED), `${late.length - MOST_NAMED} more routers`]
+  // Limit the list, because there can be hundreds of nodes.
+  return late.length > MAX_LISTED_ROUTERS
+    ? [...late.slice(0, MAX_LISTED_ROUTERS), `${late.length - MAX_LISTED_ROUTERS} more routers`]
     : late;
 }
-const MOST_NAMED = 10;
+const MAX_LISTED_ROUTERS = 10;

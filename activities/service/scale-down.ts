@@ -8,28 +8,28 @@ import type { Instances } from './instances.ts';
 import { routingOf } from './current-routing.ts';
 import { changeSet, listPods, madeBy, type Cluster, type StatefulSet } from './stateful-sets.ts';
 
-/** Instances that shall go: a whole generation, or those with its highest numbers. */
+/** Instances to remove: a whole generation, or its highest-numbered instances. */
 export interface Retreat extends Instances {
-  /** Announced instances beside them without which they may not be withdrawn. */
+  /** Minimum number of other instances that must be registered before these are deregistered. */
   readonly keep: number;
   readonly drainSeconds: number;
 }
 
-/** How many instances of a set are left once those from a number on are gone. */
-export const leftOf = ({ first }: Pick<StatefulSet, 'first'>, going: Pick<Instances, 'first'>): number =>
-  going.first - first;
+/** Returns the StatefulSet's replica count after removing all instances from number `leaving.first` on. */
+export const leftOf = ({ first }: Pick<StatefulSet, 'first'>, leaving: Pick<Instances, 'first'>): number =>
+  leaving.first - first;
 
-/** Pods from a number on. Where all go, those with numbers of their own do, too. */
-export async function podsFrom(cluster: Cluster, set: Pick<StatefulSet, 'first'>, going: Instances) {
-  const pods = await listPods(cluster, going.service, going.generation);
-  return leftOf(set, going) === 0 ? pods : pods.filter(({ number }) => number >= going.first);
+/** Lists the pods from number `leaving.first` on. If the whole generation is removed, lists all its pods. */
+export async function podsFrom(cluster: Cluster, set: Pick<StatefulSet, 'first'>, leaving: Instances) {
+  const pods = await listPods(cluster, leaving.service, leaving.generation);
+  return leftOf(set, leaving) === 0 ? pods : pods.filter(({ number }) => number >= leaving.first);
 }
 
 /**
- * One step further on the way out, each noted on the StatefulSet itself so that any worker goes on with it: withdrawn,
- * unknown to every router, drained.
+ * Advances instances by one stage: deregistered, dropped by all routers, drained. Progress is stored on the
+ * StatefulSet, so any Temporal worker can continue.
  *
- * @throws {NotYet} until all is done
+ * @throws {NotYet} until the instances are drained
  */
 export async function retreat(
   cluster: Cluster,
@@ -42,19 +42,19 @@ export async function retreat(
   const operation = madeBy(set) ?? 'removal';
   const numbers = numbersOf(plan);
   const routing = await routingOf(access, service, keep === 0 ? numbers : []);
-  const mayGo = () => {
+  const requireSafe = () => {
     if (numbers.some((number) => routing.hosts.has(number))) mustNotBeMissed(service, routing, numbers, keep);
   };
-  // Where all go, new pods are born withdrawn; where some stay, theirs must not be.
+  // Annotate the pod template only if the whole generation is removed; the remaining pods must be able to register.
   if (leftOf(set, plan) === 0 && !set.isWithdrawn) {
-    mayGo();
+    requireSafe();
     await changeSet(cluster, set.name, { withdrawn: operation });
   }
-  const announceable = (await podsFrom(cluster, set, plan)).filter((pod) => !pod.isWithdrawn);
-  if (leftOf(set, plan) > 0 && announceable.length > 0) mayGo();
-  for (const pod of announceable) await withdrawPod(cluster, pod, operation);
-  // What was announced while it was withdrawn is seen at the next look.
-  if (announceable.length > 0) throw new NotYet(`withdrawing ${set.name}`, pollMs);
+  const registrable = (await podsFrom(cluster, set, plan)).filter((pod) => !pod.isWithdrawn);
+  if (leftOf(set, plan) > 0 && registrable.length > 0) requireSafe();
+  for (const pod of registrable) await withdrawPod(cluster, pod, operation);
+  // Check again later, in case an instance registered while it was being deregistered.
+  if (registrable.length > 0) throw new NotYet(`deregistering ${set.name}`, pollMs);
   if (set.replicas <= leftOf(set, plan)) return;
   const noted = set.annotations[UNROUTED];
   const { because, note } = draining(routing, numbers, noted, drainSeconds);

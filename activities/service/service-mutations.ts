@@ -15,11 +15,11 @@ import { leftOf } from './scale-down.ts';
 import { keepLooking } from './watch-changes.ts';
 import { changeSet, connectCluster, listSets, readSet, settledNotes } from './stateful-sets.ts';
 
-/** Starts what a service needs, and takes away what it, or a generation of it, has no more use for. */
+/** Activities that scale a service up, stop it, and delete the objects it no longer needs. */
 export const serviceMutations = (access: ServicesAccess) => {
   const cluster = () => connectCluster(access.kubernetes, Context.current().cancellationSignal);
   return {
-    /** Lets a generation grow, never the other way, so that a repeat harms nothing; until its instances run and are healthy. */
+    /** Scales a generation up, never down, so retries are safe. Waits until the new instances are healthy. */
     'service.grow': asActivity(
       'start instances',
       async ({ health, ...instances }: Instances & { readonly health: HealthCheck }) => {
@@ -28,7 +28,7 @@ export const serviceMutations = (access: ServicesAccess) => {
         if (!set)
           throw new ZonewrightError(
             'GateFailed',
-            `Cannot start instances: "${setName(service, generation)}" is gone`,
+            `Cannot start instances: StatefulSet "${setName(service, generation)}" no longer exists`,
           );
         const replicas = leftOf(set, { first }) + count;
         if (set.replicas < replicas) await changeSet(cluster(), set.name, { replicas });
@@ -39,29 +39,31 @@ export const serviceMutations = (access: ServicesAccess) => {
       },
     ),
 
-    /** Lets routers forget a service, whatever is announced of it. */
-    'service.undefine': asActivity('undefine a service', ({ service }: { readonly service: string }) =>
-      writeDefinition(access.discovery, service, undefined),
+    /** Deletes the service's definition, so routers drop the service even if instances are still registered. */
+    'service.undefine': asActivity(
+      'delete the service definition',
+      ({ service }: { readonly service: string }) => writeDefinition(access.discovery, service, undefined),
     ),
 
-    /** Stops all instances of a service that no router knows. */
+    /** Scales all the service's StatefulSets to zero. Fails if any instance is still routed. */
     'service.stop': asActivity('stop a service', async ({ service }: { readonly service: string }) => {
       const { hosts } = await routingOf(access, service);
       if (hosts.size > 0)
         throw new ZonewrightError(
           'GateFailed',
-          `Cannot stop "${service}": ${hosts.size} instances are routed`,
+          `Cannot stop "${service}": ${hosts.size} instances are still routed`,
         );
       for (const { name, replicas } of await listSets(cluster(), service))
         if (replicas > 0) await changeSet(cluster(), name, { replicas: 0 });
     }),
 
     /**
-     * Takes the empty StatefulSet of stopped instances away, and lets the budget be what it shall be from now on.
-     * `stays`: a generation that was changed and stays as it is now.
+     * Finishes a roll: deletes the empty StatefulSets of the `stopped` generations, clears the undo annotations of
+     * generation `stays`, and sets the final disruption budget. If `minAvailable` is omitted, the service is being removed,
+     * and its placement, coordination data, worker port and budget are deleted.
      */
     'service.settle': asActivity(
-      'forget stopped instances',
+      'clean up stopped generations',
       async ({
         service,
         stopped,
@@ -80,7 +82,7 @@ export const serviceMutations = (access: ServicesAccess) => {
           if (set.replicas > 0 || !set.isOurs)
             throw new ZonewrightError(
               'GateFailed',
-              `Cannot forget "${set.name}": it has ${set.replicas} instances`,
+              `Cannot delete StatefulSet "${set.name}": it has ${set.replicas} instances`,
             );
           await orNoObject(api.apps.deleteNamespacedStatefulSet({ name: set.name, namespace: NAMESPACE }));
         }

@@ -19,14 +19,15 @@ import { serviceGateQueries } from './metric-gate-queries.ts';
 import { serviceRoutingQueries } from './routing-queries.ts';
 
 export const serviceQueries = (access: ServicesAccess) => ({
+  /** Returns a service's generations, definition and autoscalers. */
   'service.look': asActivity(
-    'look at a service',
+    'describe the service',
     async ({ service }: { readonly service: string }): Promise<FoundService> =>
       lookAtService(access, service, Context.current().cancellationSignal),
   ),
-  /** The same of several services at once. */
+  /** Like `service.look`, for several services. */
   'services.look': asActivity(
-    'look at services',
+    'describe the services',
     async ({ services }: { readonly services: readonly string[] }): Promise<Record<string, FoundService>> => {
       const { cancellationSignal } = Context.current();
       const found = services.map(
@@ -35,35 +36,35 @@ export const serviceQueries = (access: ServicesAccess) => ({
       return Object.fromEntries(await Promise.all(found));
     },
   ),
-  /** Waits until presence is back, and says what is found then. */
+  /** Waits until the service has registrations again and its routing is no longer frozen, then describes it. */
   'service.thawed': asActivity(
-    'wait for presence',
+    'wait for instances to register',
     async ({ service }: { readonly service: string }): Promise<FoundService> => {
       const { cancellationSignal } = Context.current();
       return keepLooking(access, async () => {
         const found = await lookAtService(access, service, cancellationSignal);
         if (found.frozenSince === undefined) return found;
-        throw new NotYet(`all presence of "${service}" is lost since ${found.frozenSince}`, 1_000);
+        throw new NotYet(`"${service}" has lost all its registrations (since ${found.frozenSince})`, 1_000);
       });
     },
   ),
   ...serviceGateQueries(access),
-  ...serviceInstanceLooks(access),
+  ...serviceInstanceQueries(access),
   ...serviceRoutingQueries(access),
 });
 
 const DELAY_MS = 1_000;
-/** Of what is said about one instance: there may be hundreds. */
-const MOST_LETTERS = 200;
+/** Maximum length of the reason given for each instance, as there may be hundreds of instances. */
+const MAX_REASON_LENGTH = 200;
 
-/** Waits for what instances do themselves: end, stay healthy. */
-const serviceInstanceLooks = (access: ServicesAccess) => {
+/** Activities that report on a service's instances, or wait for them to terminate or stay healthy. */
+const serviceInstanceQueries = (access: ServicesAccess) => {
   const signalOf = () => Context.current().cancellationSignal;
   const cluster = () => connectCluster(access.kubernetes, signalOf());
   return {
-    /** How each instance is at this moment, for people. */
+    /** Returns the current status of each instance, for display. */
     'service.instances': asActivity(
-      'look at instances',
+      'describe the instances',
       async ({ service }: { readonly service: string }): Promise<InstanceState[]> => {
         const api = cluster();
         const [pods, routing] = await Promise.all([listPods(api, service), routingOf(access, service)]);
@@ -76,26 +77,29 @@ const serviceInstanceLooks = (access: ServicesAccess) => {
             healthy: pod.isUp,
             restarts: pod.restarts,
             routed: isAt(pod.ip, routing.hosts.get(pod.number)),
-            ...(pod.isUp ? {} : { because: cut(await whyPodIsDown(api.core, pod), MOST_LETTERS) }),
+            ...(pod.isUp ? {} : { because: cut(await whyPodIsDown(api.core, pod), MAX_REASON_LENGTH) }),
           })),
         );
       },
     ),
 
-    /** Waits until instances have ended. */
+    /** Waits until the instances' pods are gone. */
     'service.stopped': asActivity(
-      'wait for instances to end',
+      'wait for instances to terminate',
       async ({ service, generation, first }: Instances) => {
         await keepLooking(access, async () => {
           const all = await listPods(cluster(), service, generation);
           const pods = all.filter(({ number }) => number >= first);
           if (pods.length > 0)
-            throw new NotYet(`waiting until ${pods.map(({ name }) => name).join(', ')} have ended`, DELAY_MS);
+            throw new NotYet(
+              `waiting until ${pods.map(({ name }) => name).join(', ')} have terminated`,
+              DELAY_MS,
+            );
         });
       },
     ),
 
-    /** Watches instances that have taken over: each look asks all of them and that all are announced. */
+    /** Monitors new instances up to the time `until`. Each check requires all of them to be healthy and registered. */
     'service.steady': asActivity(
       'watch instances',
       async ({
@@ -104,7 +108,7 @@ const serviceInstanceLooks = (access: ServicesAccess) => {
         ...instances
       }: Instances & { readonly until: string; readonly health: HealthCheck }) => {
         await keepLooking(access, async () => {
-          await steady(access, instances, health, signalOf());
+          await requireSteady(access, instances, health, signalOf());
           const leftMs = Date.parse(until) - temporalNow();
           if (leftMs > 0)
             throw new NotYet(
@@ -117,7 +121,7 @@ const serviceInstanceLooks = (access: ServicesAccess) => {
   };
 };
 
-async function steady(
+async function requireSteady(
   access: ServicesAccess,
   instances: Instances,
   health: HealthCheck,
@@ -129,16 +133,18 @@ async function steady(
     routingOf(access, service),
   ]);
   const answers = await Promise.all(pods.map(({ ip }) => askInstance(ip, health, signal)));
-  const gone = numbersOf(instances).filter((number) => !routing.hosts.has(number));
-  const ill = pods.flatMap(({ number }, at) =>
+  const unregistered = numbersOf(instances).filter((number) => !routing.hosts.has(number));
+  const unhealthy = pods.flatMap(({ number }, at) =>
     answers[at] === undefined ? [] : [`@${number}: ${answers[at]}`],
   );
-  if (routing.frozenSince === undefined && gone.length + ill.length === 0) return;
+  if (routing.frozenSince === undefined && unregistered.length + unhealthy.length === 0) return;
   throw new NotYet(
     `watching ${instancesText(service, instances)}: ${[
-      ...(routing.frozenSince === undefined ? [] : [`all presence is lost since ${routing.frozenSince}`]),
-      ...(gone.length === 0 ? [] : [`not announced: @${gone.join(', @')}`]),
-      ...(ill.length === 0 ? [] : [`not healthy: ${ill.join('; ')}`]),
+      ...(routing.frozenSince === undefined
+        ? []
+        : [`all registrations are lost (since ${routing.frozenSince})`]),
+      ...(unregistered.length === 0 ? [] : [`not registered: @${unregistered.join(', @')}`]),
+      ...(unhealthy.length === 0 ? [] : [`not healthy: ${unhealthy.join('; ')}`]),
     ].join('; ')}`,
     DELAY_MS,
   );

@@ -12,7 +12,7 @@ import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/cl
 import { orNoObject } from '../cloud/kubernetes/errors.ts';
 import type { PodName } from '../cloud/kubernetes/pods.ts';
 
-/** A generation of a service as the API server has it. */
+/** The StatefulSet of one generation of a service. */
 export interface StatefulSet {
   readonly name: string;
   readonly uid: string;
@@ -20,33 +20,34 @@ export interface StatefulSet {
   readonly version: string;
   readonly first: number;
   readonly replicas: number;
-  /** True for what operations made; anything else of this name is somebody's own. */
+  /** True if zonewright manages it. False for a user's own StatefulSet with the same name. */
   readonly isOurs: boolean;
   readonly annotations: Readonly<Record<string, string>>;
-  /** True when pods that it makes are never announced. */
+  /** True if its new pods start deregistered. */
   readonly isWithdrawn: boolean;
   readonly isLeaving: boolean;
-  /** The controller knows it as it is here, and has begun to end whom it does not want. */
+  /** True once the controller has observed the current spec, and so has started deleting surplus pods. */
   readonly isObserved: boolean;
 }
 
 /**
- * What instances of a set are in, and for which operation: `annotations` on the StatefulSet, each with the number from
- * which on, for a generation may come and go in parts.
+ * StatefulSet annotations that record which operation is changing its instances. Each key gets the first affected
+ * instance number as a suffix, because a generation can be scaled in batches.
  */
 export const RETURNING = 'zonewright.dev/returning';
 export const SHRUNK = 'zonewright.dev/shrunk';
 export const GROWN = 'zonewright.dev/grown';
 export const WITHDRAWING = 'zonewright.dev/withdrawn-by';
-const NOTES = [RETURNING, SHRUNK, GROWN, WITHDRAWING];
+const UNDO_ANNOTATIONS = [RETURNING, SHRUNK, GROWN, WITHDRAWING];
 
-export const noteOf = (note: string, { first }: { readonly first: number }): string => `${note}-${first}`;
+export const noteOf = (annotation: string, { first }: { readonly first: number }): string =>
+  `${annotation}-${first}`;
 
-/** No undo finds its operation on the set any more. */
+/** Returns a patch that removes these annotations, after which no undo applies to the StatefulSet. */
 export const settledNotes = ({ annotations }: Pick<StatefulSet, 'annotations'>): Annotations =>
   Object.fromEntries(
     Object.keys(annotations)
-      .filter((key) => NOTES.some((note) => key.startsWith(`${note}-`)))
+      .filter((key) => UNDO_ANNOTATIONS.some((annotation) => key.startsWith(`${annotation}-`)))
       .map((key) => [key, null]),
   );
 
@@ -55,7 +56,7 @@ type Annotations = Readonly<Record<string, string | null>>;
 export interface SetChange {
   readonly replicas?: number;
   readonly annotations?: Annotations;
-  /** Operation for which new pods are born withdrawn; `null` for none. */
+  /** Id of the operation on whose behalf new pods start deregistered, or `null` to clear it. */
   readonly withdrawn?: string | null;
 }
 
@@ -73,7 +74,7 @@ export async function readSet(
   return found && setOf(found);
 }
 
-/** Generations of a service, the oldest first. */
+/** Lists the StatefulSets of one service, or of all services, oldest generation first. */
 export async function listSets(
   cluster: Cluster,
   service?: string,
@@ -104,7 +105,7 @@ function setOf({ metadata, spec, status }: V1StatefulSet): StatefulSet {
 
 export const madeBy = ({ annotations }: StatefulSet): string | undefined => annotations[OPERATION_ANNOTATION];
 
-/** One patch, so that a crash leaves no half of it. */
+/** Applies all changes in one atomic patch. */
 export async function changeSet(
   { apps }: Cluster,
   name: string,
@@ -122,7 +123,7 @@ export async function changeSet(
   await apps.patchNamespacedStatefulSet({ name, namespace: NAMESPACE, body, fieldManager: 'zonewright' });
 }
 
-/** An instance as the API server has it. */
+/** The pod of one service instance. */
 export interface Pod extends PodName {
   readonly number: number;
   readonly generation: number;
@@ -130,16 +131,16 @@ export interface Pod extends PodName {
   readonly ip: string;
   readonly isLeaving: boolean;
   readonly isWithdrawn: boolean;
-  /** Its containers run and pass their probe. */
+  /** True if its containers are running and ready. */
   readonly isUp: boolean;
-  /** True when a kubelet says that there is no such image for it. */
+  /** True if the kubelet cannot pull its image. */
   readonly lacksImage: boolean;
   readonly restarts: number;
-  /** What the cluster says of it, from which follows why it is not up. */
+  /** The raw pod status, used to explain why the pod is not ready. */
   readonly status: PodSeen;
 }
 
-/** Instances of a service, or of one of its generations, by their numbers. */
+/** Lists the pods of a service, or of one generation, sorted by instance number. */
 export async function listPods(
   { core }: Cluster,
   service: string,

@@ -1,4 +1,4 @@
-/** Hears when something of services changes: their instances, what is announced, what routers say. */
+/** Watches service pods, registrations and router reports, so that waits can check again as soon as they change. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Context } from '@temporalio/activity';
 import { BORDERS, NODE_ROUTERS, ROUTERS, SERVICES } from '../../domain/discovery/keys.ts';
@@ -11,21 +11,21 @@ import { temporalNow } from '../runtime/clock.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from './access.ts';
 
-/** Waits follow one another: the next one hears by the same watch. */
-const KEPT_MS = 3_000;
-/** Between a watch that was lost and the next. */
-const PAUSE_MS = 500;
+/** How long an unused watch stays open, so the next wait can reuse it. */
+const IDLE_MS = 3_000;
+/** Pause before reconnecting a lost watch. */
+const RECONNECT_MS = 500;
 
 const INSTANCES = `/api/v1/namespaces/${NAMESPACE}/pods?labelSelector=${SERVICE_LABEL}`;
-/** The projector writes below its own prefix with each change that routers read. */
+/** The projector also writes under `/projector/` whenever it changes the data that routers read. */
 const WATCHED = [SERVICES, '/projector/', BORDERS, ROUTERS, NODE_ROUTERS] as const;
 
-/** What was heard so far. */
+/** Counts change events and wakes up waiters. */
 export class Changes {
   #count = 0;
   readonly #waiting = new Set<() => void>();
 
-  /** To be given to `after`: what changes since then is not missed. */
+  /** Read this before a check and pass it to `after`, so no change in between is missed. */
   get count(): number {
     return this.#count;
   }
@@ -35,14 +35,14 @@ export class Changes {
     for (const wake of this.#waiting) wake();
   };
 
-  /** Returns once more has changed than `count`, or after `ms`. @throws when the signal is aborted */
+  /** Waits until the count differs from `count`, for at most `ms`. Throws if the signal is aborted. */
   async after(count: number, ms: number, signal: AbortSignal): Promise<void> {
     if (this.#count !== count) return;
-    const heard = new AbortController();
-    const wake = () => heard.abort();
+    const watches = new AbortController();
+    const wake = () => watches.abort();
     this.#waiting.add(wake);
     try {
-      await sleep(ms, undefined, { signal: AbortSignal.any([signal, heard.signal]) });
+      await sleep(ms, undefined, { signal: AbortSignal.any([signal, watches.signal]) });
     } catch (error) {
       if (signal.aborted) throw error;
     } finally {
@@ -51,22 +51,22 @@ export class Changes {
   }
 }
 
-interface Heard {
+interface SharedWatch {
   readonly changes: Changes;
   readonly stopping: AbortController;
   users: number;
   end?: NodeJS.Timeout;
 }
-const heard = new Map<string, Heard>();
+const watches = new Map<string, SharedWatch>();
 
-/** Listens while `run` is at work, and for a moment longer. */
+/** Keeps a shared watch open while `run` is running, and briefly afterwards. */
 export async function listening<T>(
   access: ServicesAccess,
   run: (changes: Changes) => Promise<T>,
 ): Promise<T> {
   const name = JSON.stringify([access.kubernetes, access.discovery]);
-  const one = heard.get(name) ?? listen(access);
-  heard.set(name, one);
+  const one = watches.get(name) ?? listen(access);
+  watches.set(name, one);
   one.users += 1;
   clearTimeout(one.end);
   try {
@@ -75,13 +75,13 @@ export async function listening<T>(
     one.users -= 1;
     if (one.users === 0)
       one.end = setTimeout(() => {
-        heard.delete(name);
+        watches.delete(name);
         one.stopping.abort();
-      }, KEPT_MS);
+      }, IDLE_MS);
   }
 }
 
-function listen({ kubernetes, discovery }: ServicesAccess): Heard {
+function listen({ kubernetes, discovery }: ServicesAccess): SharedWatch {
   const changes = new Changes();
   const stopping = new AbortController();
   const { signal } = stopping;
@@ -90,15 +90,15 @@ function listen({ kubernetes, discovery }: ServicesAccess): Heard {
   return { changes, stopping, users: 0 };
 }
 
-/** A watch ends now and then. Whoever waits looks by itself, too, so that nobody is told why. */
+/** Restarts a watch whenever it ends. Errors are ignored, because waiters also poll. */
 export async function repeated(signal: AbortSignal, watch: () => Promise<void>): Promise<void> {
   while (!signal.aborted) {
     await watch().catch(() => undefined);
-    await sleep(PAUSE_MS, undefined, { signal }).catch(() => undefined);
+    await sleep(RECONNECT_MS, undefined, { signal }).catch(() => undefined);
   }
 }
 
-/** Returns when the connection is lost, or nobody listens any more. */
+/** Watches the discovery keys until the connection is lost or the signal is aborted. */
 async function watchKeys(
   discovery: ServicesAccess['discovery'],
   signal: AbortSignal,
@@ -108,7 +108,7 @@ async function watchKeys(
   const watchers = WATCHED.map((prefix) => client.watch().prefix(prefix).watcher());
   try {
     await new Promise<void>((resolve, reject) => {
-      // Whoever listened may have gone while members were dialled: that is not told again.
+      // The signal may have been aborted while connecting, in which case the event does not fire again.
       if (signal.aborted) resolve();
       signal.addEventListener('abort', () => resolve(), { once: true });
       for (const watcher of watchers) {
@@ -119,57 +119,59 @@ async function watchKeys(
       }
     });
   } finally {
-    // One that is not cancelled would connect anew for ever, and what has no connection does not say that it was.
+    // An uncancelled watcher reconnects forever. Do not await: without a connection, `cancel` never resolves.
     for (const watcher of watchers) watcher.cancel().catch(() => undefined);
     client.close();
   }
 }
 
-/** After this long an attempt fails with what it waits for, which people read there, and the next one goes on. */
+/** After this time an attempt fails, which makes its wait reason visible to users, and the next one continues. */
 const ATTEMPT_MS = 5_000;
-/** Between two looks, however much changes; as long as a look takes where that is more, so that servers do other work, too. */
-const KEEP_LOOKING_PAUSE_MS = 20;
-/** So near to the deadline of a wait no other attempt begins: it would end without saying what was missing. */
-const LAST_MS = 900;
+/** Minimum pause between checks. After a slower check the pause is as long as the check, to limit server load. */
+const MIN_PAUSE_MS = 20;
+/** No new attempt starts this close to the activity's deadline, because it would time out without a wait reason. */
+const DEADLINE_MARGIN_MS = 900;
 
 /**
- * Looks whether something is so until it is: whenever something of services changes, and ever more seldom while nothing
- * does, since not everything is heard of. An attempt of its own for each look takes longer than what is waited for.
+ * Repeats `check` within one attempt until it succeeds, which is much faster than one attempt per check. It runs on
+ * every change event and also polls with exponential backoff, because not every change produces an event.
  *
- * @param look throws `NotYet` until it is so, with the longest pause before the next; only the words of the last are read
- * @throws {NotYet} the last of these, when the attempt has had its time
+ * @param check throws `NotYet`, with the maximum pause, until it succeeds. Only the last call's message is shown.
+ * @throws {NotYet} from the last check, when the attempt's time is up
  */
-export const keepLooking = <T>(access: ServicesAccess, look: (isLast: boolean) => Promise<T>): Promise<T> =>
+export const keepLooking = <T>(access: ServicesAccess, check: (isLast: boolean) => Promise<T>): Promise<T> =>
   listening(access, async (changes) => {
     const { cancellationSignal: signal, info } = Context.current();
     const end = temporalNow() + (access.attemptMs ?? ATTEMPT_MS);
-    const last = info.scheduledTimestampMs + info.scheduleToCloseTimeoutMs - LAST_MS;
-    for (let quiet = KEEP_LOOKING_PAUSE_MS; ; quiet *= 2) {
+    const last = info.scheduledTimestampMs + info.scheduleToCloseTimeoutMs - DEADLINE_MARGIN_MS;
+    for (let backoffMs = MIN_PAUSE_MS; ; backoffMs *= 2) {
       const { count } = changes;
       const began = temporalNow();
       const isLast = began >= Math.min(end, last);
       let longest: number;
       try {
-        return await look(isLast);
+        return await check(isLast);
       } catch (error) {
-        if (!(error instanceof NotYet) || temporalNow() >= last + (isLast ? 0 : LAST_MS / 2)) throw error;
-        if (isLast) throw new NotYet(error.message, KEEP_LOOKING_PAUSE_MS, error.details);
+        if (!(error instanceof NotYet) || temporalNow() >= last + (isLast ? 0 : DEADLINE_MARGIN_MS / 2))
+          throw error;
+        if (isLast) throw new NotYet(error.message, MIN_PAUSE_MS, error.details);
         longest = error.nextDelayMs;
       }
       const within = (ms: number) => Math.max(0, Math.min(ms, longest, Math.min(end, last) - temporalNow()));
-      await sleep(within(Math.max(KEEP_LOOKING_PAUSE_MS, temporalNow() - began)), undefined, { signal });
-      await changes.after(count, within(quiet), signal);
-      if (changes.count !== count) quiet = KEEP_LOOKING_PAUSE_MS;
+      await sleep(within(Math.max(MIN_PAUSE_MS, temporalNow() - began)), undefined, { signal });
+      await changes.after(count, within(backoffMs), signal);
+      if (changes.count !== count) backoffMs = MIN_PAUSE_MS;
     }
   });
 
-/** The same effect, waiting by many looks in one attempt. What it makes it makes only once it has nothing to wait for. */
+/** Wraps a handler so its methods wait with `pollOnChanges`. They must be safe to repeat after throwing `NotYet`. */
 export const lookingOn = <Plan, Ref>(
   access: ServicesAccess,
-  effect: ResourceHandler<Plan, Ref>,
+  handler: ResourceHandler<Plan, Ref>,
 ): ResourceHandler<Plan, Ref> => ({
-  ...effect,
-  create: (...args) => keepLooking(access, () => effect.create(...args)),
-  complete: (ref, ...args) => keepLooking(access, async () => (await effect.complete?.(ref, ...args)) ?? ref),
-  remove: (...args) => keepLooking(access, () => effect.remove(...args)),
+  ...handler,
+  create: (...args) => keepLooking(access, () => handler.create(...args)),
+  complete: (ref, ...args) =>
+    keepLooking(access, async () => (await handler.complete?.(ref, ...args)) ?? ref),
+  remove: (...args) => keepLooking(access, () => handler.remove(...args)),
 });

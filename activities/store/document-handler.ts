@@ -7,13 +7,13 @@ import { objectsInScope } from '../cloud/store/owned-objects.ts';
 import { leftoverOf } from '../cloud/aws/tags.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 
-/** Where sweeps look, since an effect's leftovers are asked for without a plan. */
+/** Tells handlers which bucket to search during a sweep, when they have no plan. */
 export interface StoreSettings {
   /** The zone store. */
   readonly bucket: string;
 }
 
-/** Its metadata say which step put it. */
+/** Handler for JSON documents in the zone store. The object's metadata identifies the step that wrote it. */
 export const storeDocumentHandler = (
   { s3 }: Pick<Clients, 's3'>,
   { bucket }: StoreSettings,
@@ -26,7 +26,7 @@ export const storeDocumentHandler = (
         ref: { id: plan.key, versionId: object.versionId },
         owned: ownsObject(owner, object),
         attempt: attemptOfObject(object),
-        mismatch: holds(object.text, plan.content) ? [] : ['its content is not as planned'],
+        mismatch: hasContent(object.text, plan.content) ? [] : ['its content differs from the plan'],
       },
     ];
   },
@@ -49,7 +49,7 @@ export const storeDocumentHandler = (
   },
 });
 
-function holds(text: string, content: unknown): boolean {
+function hasContent(text: string, content: unknown): boolean {
   try {
     return isDeepStrictEqual(JSON.parse(text), JSON.parse(JSON.stringify(content)));
   } catch {

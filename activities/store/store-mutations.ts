@@ -15,7 +15,7 @@ import type { ActivitySettings } from '../settings.ts';
 
 export interface Purge {
   readonly zone: string;
-  /** Below `machines/`, and of roles that the zone's manifest lists. */
+  /** Prefixes under `machines/`. Each must belong to an IAM role in the zone manifest. */
   readonly prefixes: readonly string[];
 }
 
@@ -26,19 +26,22 @@ export interface PageWrite extends PageName {
 export interface RecordWrite {
   readonly operation: string;
   readonly content: object;
-  /** Pages of the text `steps` that were written before and belong into it; absent where `content` has them. */
+  /** Page count of the stored text `steps`, to be merged into the record. Absent if `content` contains the steps. */
   readonly stepPages?: number;
-  /** Which record of the operation; the first free one without it. */
+  /** Number of the record within the operation. Default: the first unused number. */
   readonly number?: number;
 }
 
-/** What operations leave in the zone store, and what they clear away there. */
+/** Activities that write operation data to the zone store and delete machine data from it. */
 export const storeMutations = (
   { s3 }: Pick<Clients, 's3'>,
   { bucket: zoneStore }: Pick<ActivitySettings, 'bucket'>,
   texts = planStore(s3, zoneStore),
 ) => ({
-  /** Deletes every version of everything that machines of a zone wrote about themselves; of a zone that is being destroyed, also its sealed initial Secrets. */
+  /**
+   * Deletes all versions of the objects that a zone's machines wrote under the given prefixes.
+   * If the zone is being destroyed, also deletes its encrypted initial Secrets.
+   */
   'store.purge': asActivity('empty folders of the zone store', async ({ zone, prefixes }: Purge) => {
     const signal = Context.current().cancellationSignal;
     const name = { bucket: zoneStore, key: manifestKey(zone) };
@@ -49,22 +52,22 @@ export const storeMutations = (
     if (others.length > 0)
       throw new ZonewrightError(
         'InvalidInput',
-        `Cannot empty ${others.map((prefix) => `"${prefix}"`).join(', ')}: expected folders of machines of zone "${zone}"`,
+        `Cannot empty ${others.map((prefix) => `"${prefix}"`).join(', ')}: expected machine folders of zone "${zone}"`,
       );
     if (manifest.state === 'destroying')
       await emptyFolders(s3, zoneStore, [resourceSecretsFolder(zone)], signal);
     return { deleted: await emptyFolders(s3, zoneStore, prefixes, signal) };
   }),
 
-  /** A text that is too long for one payload is written page by page; written again, it is the later one. */
-  'page.write': asActivity('write a page', async ({ text, ...page }: PageWrite) => {
+  /** Stores one page of a text that is too large for a Temporal payload. Overwrites an existing page. */
+  'page.write': asActivity('store operation data', async ({ text, ...page }: PageWrite) => {
     const name = { bucket: zoneStore, key: pageKey(page) };
     const signal = Context.current().cancellationSignal;
     await putObject(s3, name, text, undefined, { signal, metadata: FORMAT_METADATA });
   }),
 
-  /** Written once: a second record of an operation has the next number. */
-  'record.write': asActivity('write the record', async (record: RecordWrite) => {
+  /** Writes an operation's record. Records are immutable, so a second, different record gets the next number. */
+  'record.write': asActivity('write the operation record', async (record: RecordWrite) => {
     const { operation, number, stepPages = 0 } = record;
     const { cancellationSignal } = Context.current();
     const text = { operation, of: 'steps' };

@@ -20,27 +20,27 @@ import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
 export interface Revived {
-  /** True when the zone is watched again. */
+  /** True if the zone's watch was restarted. */
   readonly watched: boolean;
-  /** Ids of schedules that were made again. */
+  /** Ids of the schedules that were recreated. */
   readonly schedules: readonly string[];
 }
 
-interface WatchWanted extends Pick<ZoneSpec, 'selfReplace'> {
+interface WatchInput extends Pick<ZoneSpec, 'selfReplace'> {
   readonly zone: string;
   readonly approvedBy: string;
 }
 
-/** What lives in Temporal for as long as a zone does, and is begun again where Temporal has forgotten it. */
+/** Manages a zone's long-lived Temporal objects, its watch and schedules, and recreates them if Temporal lost them. */
 export const revivalMutations = (
   { s3 }: Pick<Clients, 's3'>,
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
-  /** Has the zone watched as its file says, in the place of any other watch; by nobody without `selfReplace`. */
+  /** Starts the zone's watch with the given `selfReplace` settings, replacing any running one. Without them, stops it. */
   'zone.watched': asActivity(
-    'begin or end the watch',
-    async ({ zone, selfReplace, approvedBy }: WatchWanted) => {
+    'start or stop the zone watch',
+    async ({ zone, selfReplace, approvedBy }: WatchInput) => {
       const signal = Context.current().cancellationSignal;
       const Key = watchKey(zone);
       if (selfReplace === undefined) {
@@ -48,7 +48,7 @@ export const revivalMutations = (
         await mayChange('TerminateWorkflowExecution');
         await temporal.workflow
           .getHandle(watchId(zone))
-          .terminate(`ended by ${approvedBy}`)
+          .terminate(`stopped by ${approvedBy}`)
           .catch((error: unknown) => {
             if (!(error instanceof WorkflowNotFoundError)) throw error;
           });
@@ -65,9 +65,12 @@ export const revivalMutations = (
     },
   ),
 
-  /** Schedules that are there stay as they are; a watch may be one of an older database, with other rules. */
+  /**
+   * Recreates the zone's watch and schedules from the zone store. Existing schedules are kept. A running watch is
+   * replaced, because it may come from a restored Temporal database and have outdated settings.
+   */
   'zone.revive': asActivity(
-    'begin watch and schedules again',
+    'recreate the zone watch and schedules',
     async ({
       zone,
       environment,
@@ -85,11 +88,11 @@ export const revivalMutations = (
       }
       const schedules: string[] = [];
       const warn = ({ message }: Error): void => Context.current().log.warn(message);
-      for (const kept of await readSchedules(s3, bucket, [zone, environment], signal, warn)) {
+      for (const stored of await readSchedules(s3, bucket, [zone, environment], signal, warn)) {
         await mayChange('CreateSchedule');
         try {
-          await temporal.schedule.create(scheduleOptions(kept));
-          schedules.push(kept.id);
+          await temporal.schedule.create(scheduleOptions(stored));
+          schedules.push(stored.id);
         } catch (error) {
           if (!(error instanceof ScheduleAlreadyRunning)) throw error;
         }

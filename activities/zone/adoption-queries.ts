@@ -14,18 +14,18 @@ import { findLeftovers, leftOf } from './sweep-queries.ts';
 export interface ZoneToAdopt {
   readonly zone: string;
   readonly environment: string;
-  /** Whether what is in no manifest is to go. */
+  /** Whether to delete tagged resources that are not in the manifest. */
   readonly remove: boolean;
 }
 
 export const adoptionQueries = (
   { s3 }: Pick<Clients, 's3'>,
-  effects: Partial<ResourceHandlers>,
+  handlers: Partial<ResourceHandlers>,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
-  /** What the zone store and AWS say of a zone that Temporal knows nothing of. */
+  /** Plans the adoption of a zone that Temporal does not know, from the zone store and the tagged AWS resources. */
   'zone.found': asActivity(
-    'look for the zone',
+    'find the zone',
     async ({ zone, environment, remove }: ZoneToAdopt): Promise<AdoptionPlan> => {
       const signal = Context.current().cancellationSignal;
       const wanted = { scope: { zone, environment }, kinds: LISTED_KINDS as Kind[] };
@@ -33,7 +33,7 @@ export const adoptionQueries = (
       const [{ manifest }, { holding }, items, watch, schedules] = await Promise.all([
         mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal),
         readHolding(s3, bucket, zone, signal),
-        findLeftovers(effects, wanted, signal),
+        findLeftovers(handlers, wanted, signal),
         readWatch(s3, bucket, zone, signal),
         readSchedules(s3, bucket, [zone, environment], signal, ({ message }) => unreadable.push(message)),
       ]);

@@ -8,11 +8,11 @@ import { objectsApi } from '../cloud/kubernetes/objects-api.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 const FOLDER = '/usr/share/zonewright/bootstrap';
-/** Not `admission.yaml`: it could refuse the pods of services that 0.1.0 started. */
+/** Excludes `admission.yaml`, which could reject the pods of services started by 0.1.0. */
 const FILES = ['operators.yaml', 'dns.yaml'];
 
 export const bootstrapMutations = (access: KubernetesAccess) => ({
-  /** Applies, from the border's own image, what a director of 0.1.0 did not: cluster DNS and the roles of users. */
+  /** Applies the cluster DNS and user RBAC manifests from the border's image. Directors of 0.1.0 did not install them. */
   'cluster.bootstrap': asActivity('install cluster DNS', async ({ dnsIp }: { readonly dnsIp: string }) => {
     const api = objectsApi(access, Context.current().cancellationSignal);
     for (const file of FILES)

@@ -1,6 +1,6 @@
 /**
- * Tells a restored etcd what the zone is now, many things at once and each by its own effect. None has an undo: where the restore
- * is taken back, all go with that etcd.
+ * Brings a restored etcd up to date with the zone, running the resource handlers in batches.
+ * There is no undo, because rolling back the restore discards that etcd.
  */
 import { parse } from '../../domain/input/parse.ts';
 import { resources, type PlanOf } from '../../domain/resources/index.ts';
@@ -9,7 +9,7 @@ import type { ResourceHandlers, HandlerSettings } from '../runtime/handler-types
 import { createOnce, removeAll } from '../runtime/handler-activities.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-/** What lies in an etcd alone, and is found there by its name. */
+/** Resource kinds that exist only in etcd and are identified by name. */
 export type InEtcd = 'discovery-member' | 'service-definition' | 'node-admission' | 'node';
 
 export interface Some<K extends InEtcd = InEtcd> {
@@ -18,17 +18,19 @@ export interface Some<K extends InEtcd = InEtcd> {
   readonly plans: readonly PlanOf<K>[];
 }
 
-export function catchUpMutations(effects: Pick<ResourceHandlers, InEtcd>, settings: HandlerSettings) {
+export function catchUpMutations(handlers: Pick<ResourceHandlers, InEtcd>, settings: HandlerSettings) {
   const each =
     (change: typeof createOnce | typeof removeAll) =>
     async ({ kind, owner, plans }: Some): Promise<void> => {
-      for (const given of plans) {
-        const plan = parse(resources[kind].plan, given, `a plan of step "${owner.step}"`) as PlanOf<InEtcd>;
-        await change<InEtcd>(kind, effects[kind], settings, { owner, plan }, plan);
+      for (const rawPlan of plans) {
+        const plan = parse(resources[kind].plan, rawPlan, `a plan of step "${owner.step}"`) as PlanOf<InEtcd>;
+        await change<InEtcd>(kind, handlers[kind], settings, { owner, plan }, plan);
       }
     };
   return {
-    'restored.add': asActivity('add to the restored etcd', each(createOnce)),
-    'restored.forget': asActivity('remove from the restored etcd', each(removeAll)),
+    /** Creates resources that were added to the zone after the backup. */
+    'restored.add': asActivity('add resources to the restored etcd', each(createOnce)),
+    /** Deletes resources that were removed from the zone after the backup. */
+    'restored.forget': asActivity('remove resources from the restored etcd', each(removeAll)),
   };
 }

@@ -10,24 +10,27 @@ import { asActivity } from '../runtime/failures.ts';
 import type { NoInput } from '../iam/account-queries.ts';
 
 const DELAY_MS = 2_000;
-/** Says who made a volume for a claim: that one deletes it with the claim. */
+/** Annotation that names a volume's provisioner, which deletes the volume along with its claim. */
 const PROVISIONED = 'pv.kubernetes.io/provisioned-by';
-/** Keeps a StatefulSet from claiming anew what is taken away from it. */
+/** Name of the ResourceQuota that stops StatefulSets from recreating deleted claims. */
 const QUOTA = 'zonewright-no-claims';
 
 type Cluster = ReturnType<typeof connectKubernetes>;
 
 export const clusterMadeMutations = (access: KubernetesAccess) => ({
   /**
-   * Has the controllers of a cluster delete what they have made in the account, which no manifest lists: load balancers, and volumes
-   * that somebody has declared recreatable. Waits until it is gone.
+   * Makes the cluster's controllers delete the AWS resources they created, which are not in the zone manifest:
+   * load balancers, and volumes that a user has marked as recreatable. Waits until they are gone.
    */
-  'cluster.released': asActivity('take away what the cluster has made', async (_input: NoInput) => {
-    const cluster = connectKubernetes(access, Context.current().cancellationSignal);
-    const left = [...(await releaseLoadBalancers(cluster)), ...(await releaseVolumes(cluster))];
-    if (left.length === 0) return;
-    throw new NotYet(`waiting until the cluster has deleted ${cut(left.join(', '), 1_000)}`, DELAY_MS);
-  }),
+  'cluster.released': asActivity(
+    "delete the cluster's load balancers and volumes",
+    async (_input: NoInput) => {
+      const cluster = connectKubernetes(access, Context.current().cancellationSignal);
+      const left = [...(await releaseLoadBalancers(cluster)), ...(await releaseVolumes(cluster))];
+      if (left.length === 0) return;
+      throw new NotYet(`waiting until the cluster has deleted ${cut(left.join(', '), 1_000)}`, DELAY_MS);
+    },
+  ),
 });
 
 async function releaseLoadBalancers({ core }: Cluster): Promise<string[]> {
@@ -42,13 +45,13 @@ async function releaseLoadBalancers({ core }: Cluster): Promise<string[]> {
   });
 }
 
-const isReleased = ({ metadata, spec }: V1PersistentVolume): boolean =>
+const isDeletedWithClaim = ({ metadata, spec }: V1PersistentVolume): boolean =>
   spec?.persistentVolumeReclaimPolicy === 'Delete' && metadata?.annotations?.[PROVISIONED] !== undefined;
 
 async function releaseVolumes(cluster: Cluster): Promise<string[]> {
   const { core } = cluster;
-  const volumes = (await recreatableVolumes(core)).filter(isReleased);
-  // A volume outlives its claim until it is detached and deleted; what only the claim says of it would be forgotten by then.
+  const volumes = (await recreatableVolumes(core)).filter(isDeletedWithClaim);
+  // Copy the annotation to the volume, which outlives its claim until it has been detached and deleted.
   const body = { metadata: { annotations: { [RECREATABLE_ANNOTATION]: 'true' } } };
   for (const { metadata: { name = '', annotations = {} } = {} } of volumes)
     if (annotations[RECREATABLE_ANNOTATION] !== 'true')
@@ -56,12 +59,12 @@ async function releaseVolumes(cluster: Cluster): Promise<string[]> {
   const claims = volumes.flatMap(({ spec }) => spec?.claimRef ?? []);
   const namespaces = Map.groupBy(claims, ({ namespace = '' }) => namespace);
   for (const [namespace, claimed] of namespaces) {
-    // Until then what is taken away would come anew.
-    if (!(await areForbidden(cluster, namespace))) continue;
+    // Until the quota is enforced, deleted claims would be recreated.
+    if (!(await forbidNewClaims(cluster, namespace))) continue;
     const names = claimed.map(({ name = '' }) => name);
     for (const name of names)
       await orNoObject(core.deleteNamespacedPersistentVolumeClaim({ name, namespace }));
-    // A claim stays for as long as a pod uses it. Another pod in its place is not scheduled any more.
+    // A claim is not deleted while a pod uses it. A replacement pod cannot be scheduled without the claim.
     const { items } = await core.listNamespacedPod({ namespace });
     for (const pod of items.filter((one) => uses(one, names)))
       await orNoObject(core.deleteNamespacedPod({ name: pod.metadata?.name ?? '', namespace }));
@@ -78,8 +81,8 @@ const uses = ({ metadata, spec }: V1Pod, claims: readonly string[]): boolean =>
   spec.volumes?.some(({ persistentVolumeClaim: claim }) => claim && claims.includes(claim.claimName)) ===
     true;
 
-/** Lets nobody claim more volumes in a namespace. @returns whether that is so already */
-async function areForbidden({ core }: Cluster, namespace: string): Promise<boolean> {
+/** Creates a quota that forbids new volume claims in the namespace. Returns true once it is enforced. */
+async function forbidNewClaims({ core }: Cluster, namespace: string): Promise<boolean> {
   const quota = await orNoObject(core.readNamespacedResourceQuota({ name: QUOTA, namespace }));
   if (quota !== undefined) return quota.status?.hard !== undefined;
   const body = { metadata: { name: QUOTA }, spec: { hard: { persistentvolumeclaims: '0' } } };

@@ -6,9 +6,9 @@ import { asActivity } from '../runtime/failures.ts';
 import type { NoInput } from '../iam/account-queries.ts';
 
 export const clusterMadeQueries = (access: KubernetesAccess) => ({
-  /** Volumes and load balancers that were made for what runs in the zone. */
+  /** Returns the persistent volumes and the number of load balancers that the zone's workloads use. */
   'cluster.made': asActivity(
-    'look what the cluster has made',
+    "list the cluster's load balancers and volumes",
     async (_input: NoInput): Promise<ClusterMade> => {
       const { core } = connectKubernetes(access, Context.current().cancellationSignal);
       const [volumes, recreatable, services] = await Promise.all([

@@ -16,41 +16,41 @@ import type { AnyHandler } from './sweep-queries.ts';
 export interface DriftPage {
   readonly compared: number;
   readonly differences: readonly Difference[];
-  /** Where the next page begins; absent on the last. */
+  /** Index at which the next page starts. Absent on the last page. */
   readonly next?: number;
 }
 
-/** A page ends so that it fits into a payload, and into the time of a look. */
-const MOST = { differences: 20, lines: 4, characters: 160, atOnce: 10, ms: 20_000 };
-/** Keys are read by other workers, and what is inside a zone is for `zone health` to say. */
-const UNSEEN: readonly Kind[] = [...PKI_KINDS, ...ZONE_KINDS];
+/** Limits that keep a page within the payload size and the activity timeout. */
+const PAGE_LIMITS = { differences: 20, lines: 4, characters: 160, atOnce: 10, ms: 20_000 };
+/** Not compared: only pki workers can read keys, and `zone health` covers the resources inside the cluster. */
+const SKIPPED_KINDS: readonly Kind[] = [...PKI_KINDS, ...ZONE_KINDS];
 
 export const driftQueries = (
   { s3 }: Pick<Clients, 's3'>,
-  effects: Partial<ResourceHandlers>,
+  handlers: Partial<ResourceHandlers>,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
-  /** Compares parts of a zone with AWS, by the same `describe` by which they were made and will be destroyed. */
+  /** Compares one page of the manifest's resources with AWS, using each resource handler's `describe`. */
   'parts.drift': asActivity(
     'compare the zone with its manifest',
     async ({ zone, from }: { readonly zone: string; readonly from: number }): Promise<DriftPage> => {
       const signal = Context.current().cancellationSignal;
       const { manifest } = await mustReadManifest(s3, { bucket, key: manifestKey(zone) }, signal);
       mustBeActive(manifest);
-      const all = manifest.made.filter(({ kind }) => !UNSEEN.includes(kind));
-      const [survey, end] = [new Map(), performance.now() + MOST.ms];
+      const all = manifest.made.filter(({ kind }) => !SKIPPED_KINDS.includes(kind));
+      const [survey, end] = [new Map(), performance.now() + PAGE_LIMITS.ms];
       const differences: Difference[] = [];
       let next = from;
-      for (const some of batchesOf(all.slice(from), MOST.atOnce)) {
-        const found = some.map((part) =>
-          differenceOf(effects[part.kind] as AnyHandler, part, {
-            ...contextOf(part.kind, part.owner),
+      for (const batch of batchesOf(all.slice(from), PAGE_LIMITS.atOnce)) {
+        const found = batch.map((entry) =>
+          differenceOf(handlers[entry.kind] as AnyHandler, entry, {
+            ...contextOf(entry.kind, entry.owner),
             survey,
           }),
         );
         differences.push(...(await Promise.all(found)).flat());
-        next += some.length;
-        if (differences.length >= MOST.differences || performance.now() > end) break;
+        next += batch.length;
+        if (differences.length >= PAGE_LIMITS.differences || performance.now() > end) break;
       }
       return { compared: next - from, differences, ...(next < all.length ? { next } : {}) };
     },
@@ -58,24 +58,26 @@ export const driftQueries = (
 });
 
 async function differenceOf(
-  effect: AnyHandler,
-  part: ManifestEntry,
+  handler: AnyHandler,
+  entry: ManifestEntry,
   context: HandlerContext,
 ): Promise<Difference[]> {
-  const { step, kind, owner, ref, former } = part;
+  const { step, kind, owner, ref, former } = entry;
   if (ref === undefined)
-    return [{ change: 'missing', kind, step, how: [`begun by ${owner.operation}, and not finished`] }];
-  const plan = parse(resources[kind].plan, part.plan, `the plan of step "${step}"`);
-  const all = (await effect.describe(plan, context)).filter(({ leaving }) => leaving !== true);
+    return [
+      { change: 'missing', kind, step, how: [`${owner.operation} started to create it but did not finish`] },
+    ];
+  const plan = parse(resources[kind].plan, entry.plan, `the plan of step "${step}"`);
+  const all = (await handler.describe(plan, context)).filter(({ leaving }) => leaving !== true);
   const found = all.find((one) => idOf(one.ref) === ref.id) ?? all[0];
   const named = { kind, step, id: cut(ref.id, 60) };
   if (found === undefined)
     return [{ ...named, change: 'missing', how: ['it is gone, or has lost its tags'] }];
   const how = [
-    ...(idOf(found.ref) === ref.id ? [] : [`"${idOf(found.ref)}" stands in its place`]),
-    ...(former === undefined ? [] : ['a change of it was ended half way']),
+    ...(idOf(found.ref) === ref.id ? [] : [`it was replaced by "${idOf(found.ref)}"`]),
+    ...(former === undefined ? [] : ['an update to it was interrupted']),
     ...found.mismatch,
     ...(found.lacks ?? []).map((what) => `it lacks ${what}`),
   ];
-  return how.length === 0 ? [] : [{ ...named, change: 'changed', how: cutLines(how, MOST) }];
+  return how.length === 0 ? [] : [{ ...named, change: 'changed', how: cutLines(how, PAGE_LIMITS) }];
 }

@@ -24,53 +24,53 @@ import type { kubernetesQueries } from '../node/control-plane-queries.ts';
 
 export interface ClusterWatched {
   readonly directors: readonly Director[];
-  /** `gistOf` what was found last; without it the first look is answered. */
+  /** Summary of the last result. If omitted, the first check is returned immediately. */
   readonly known?: string | undefined;
-  /** After this long it returns though nothing has changed. */
+  /** The activity returns after this time even if nothing has changed. */
   readonly limitMs: number;
 }
 
-/** What operations wait for is what is asked here, once. */
-type Gates = ReturnType<typeof discoveryQueries> &
+/** The health checks that operations wait on. The watch runs each of them once per round. */
+type HealthChecks = ReturnType<typeof discoveryQueries> &
   ReturnType<typeof etcdMemberQueries> &
   ReturnType<typeof kubernetesQueries>;
 
 const EVERY_MS = 15_000;
-/** It ends before it would beat: each beat is a request that Temporal has to write down. */
-const BEAT_MS = 3_600_000;
+/** Longer than the activity runs, so it never heartbeats. Temporal persists every heartbeat. */
+const HEARTBEAT_MS = 3_600_000;
 const CLUSTER_NAME = 'kubernetes.default.svc.cluster.local';
 const ZONE_NAME = 'border.zone.local';
 
-export const healthQueries = (access: KubernetesAccess, gates: Gates) => ({
-  /** Returns when the zone's health is another than is known. */
+export const healthQueries = (access: KubernetesAccess, checks: HealthChecks) => ({
+  /** Checks the zone's health periodically, and returns when it differs from `known` or `limitMs` has passed. */
   'cluster.watch': asActivity(
-    'look at the health of the zone',
+    "check the zone's health",
     async ({ directors, known, limitMs }: ClusterWatched): Promise<ClusterHealth> => {
       const signal = Context.current().cancellationSignal;
       for (const end = Date.now() + limitMs; ;) {
-        const health = await healthOf(access, gates, directors);
+        const health = await healthOf(access, checks, directors);
         if (gistOf(health) !== known || Date.now() >= end) return health;
         await sleep(Math.min(EVERY_MS, end - Date.now()), undefined, { signal });
       }
     },
-    BEAT_MS,
+    HEARTBEAT_MS,
   ),
 });
 
 async function healthOf(
   access: KubernetesAccess,
-  gates: Gates,
+  checks: HealthChecks,
   directors: readonly Director[],
 ): Promise<ClusterHealth> {
   const { core } = connectKubernetes(access, AbortSignal.timeout(PROBE_MS));
   const servers = { namespace: 'kube-system', labelSelector: 'k8s-app=kube-dns' };
-  const [etcd, apis, mute, leaders, listed, routing] = await Promise.all([
-    asked(gates['etcd.answers']()),
-    failing(directors, ({ privateIp }) => gates['apiserver.ready']({ address: privateIp })),
-    failing(directors, ({ privateIp }) => greets(privateIp, 6443)),
-    asked(gates['components.ready']({})),
+  const [etcd, apis, unreachable, leaders, listed, routing] = await Promise.all([
+    asked(checks['etcd.answers']()),
+    failing(directors, ({ privateIp }) => checks['apiserver.ready']({ address: privateIp })),
+    failing(directors, ({ privateIp }) => probeTls(privateIp, 6443)),
+    asked(checks['components.ready']({})),
     asked(Promise.all([core.listNode(), core.listNamespacedPod(servers)])),
-    asked(gates['discovery.look']({})),
+    asked(checks['discovery.look']({})),
   ]);
   // `*.zone.local` is served from the discovery etcd. While that is down, reporting DNS first would hide the cause.
   const hostnames = routing.found ? [CLUSTER_NAME, ZONE_NAME] : [CLUSTER_NAME];
@@ -79,7 +79,7 @@ async function healthOf(
   return {
     layers: [
       layerOf('etcd', etcd.problems),
-      layerOf('API server', [...said(apis), ...listed.problems]),
+      layerOf('API server', [...formatFailures(apis), ...listed.problems]),
       layerOf('controllers', workers && leaders.problems),
       ...(['kubelets', 'proxies', 'network', 'DNS'] as const).map((layer) =>
         layerOf(layer, workers?.[layer]),
@@ -88,13 +88,13 @@ async function healthOf(
     ],
     silent: {
       Kubernetes: named(workers?.unheard ?? []),
-      border: named([...mute, ...(workers?.mute ?? [])]).map(({ instanceId }) => instanceId),
+      border: named([...unreachable, ...(workers?.mute ?? [])]).map(({ instanceId }) => instanceId),
       discovery: Object.keys(routers).filter((id) => routers[id] === null),
     },
   };
 }
 
-/** Each node has a pod that serves names: by it the way to pods is tried, too. */
+/** Probes every worker node. Each runs a DNS pod, which also serves to test the pod network. */
 async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[], hostnames: readonly string[]) {
   const workers = nodes.map((node) => {
     const { name = '', labels = {} } = node.metadata ?? {};
@@ -108,11 +108,11 @@ async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[], ho
     };
   });
   const withPod = workers.filter(({ pod }) => pod !== undefined);
-  const [mute, proxies, network, names] = await Promise.all([
-    failing(workers, ({ address }) => greets(address, 10_250)),
-    failing(workers, ({ address }) => saysOk(`http://${address}:10256/healthz`)),
-    failing(withPod, ({ pod }) => saysOk(`http://${pod}:8081/health`)),
-    failing(withPod, ({ pod }) => resolves(`${pod}:1053`, hostnames)),
+  const [unreachable, proxies, network, names] = await Promise.all([
+    failing(workers, ({ address }) => probeTls(address, 10_250)),
+    failing(workers, ({ address }) => probeHttp(`http://${address}:10256/healthz`)),
+    failing(withPod, ({ pod }) => probeHttp(`http://${pod}:8081/health`)),
+    failing(withPod, ({ pod }) => probeDns(`${pod}:1053`, hostnames)),
   ]);
   const unready = workers.flatMap(({ machine, node }) => {
     const why = unreadiness(node);
@@ -120,33 +120,33 @@ async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[], ho
   });
   const podless = workers
     .filter(({ pod }) => pod === undefined)
-    .map(({ machine }) => `${machine}: no server runs`);
+    .map(({ machine }) => `${machine}: no DNS pod is running`);
   return {
-    kubelets: said([...mute, ...unready]),
-    proxies: said(proxies),
-    network: said(network),
-    mute,
-    DNS: [...podless, ...said(names)],
-    unheard: workers.filter(({ node }) => isUnheard(node)).map(({ instanceId }) => instanceId),
+    kubelets: formatFailures([...unreachable, ...unready]),
+    proxies: formatFailures(proxies),
+    network: formatFailures(network),
+    mute: unreachable,
+    DNS: [...podless, ...formatFailures(names)],
+    unheard: workers.filter(({ node }) => hasStoppedReporting(node)).map(({ instanceId }) => instanceId),
   };
 }
 
-/** A kubelet that says that it is not ready still speaks. */
-const isUnheard = ({ status }: V1Node): boolean =>
+/** True if the kubelet has stopped reporting, as opposed to reporting that it is not ready. */
+const hasStoppedReporting = ({ status }: V1Node): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown';
 
-const said = (failed: readonly { readonly machine: string; readonly why: string }[]): string[] =>
+const formatFailures = (failed: readonly { readonly machine: string; readonly why: string }[]): string[] =>
   failed.map(({ machine, why }) => `${machine}: ${why}`);
 
-// Requests of a border to what runs on other machines. Each throws why it was not answered.
+// Probes from the border to other machines. Each throws the reason if it fails.
 
 const PROBE_MS = 4_000;
 
 /**
- * The kernel accepts a connection for a process that stands still; only the process answers a greeting. Nothing is sent after
- * that, so it is no matter who it is.
+ * Completes a TLS handshake. A TCP connect is not enough, because the kernel accepts it even for a hung process.
+ * No data is sent, so the certificate is not verified.
  */
-async function greets(host: string, port: number): Promise<void> {
+async function probeTls(host: string, port: number): Promise<void> {
   const socket = connect({ host, port, rejectUnauthorized: false });
   try {
     await once(socket, 'secureConnect', { signal: AbortSignal.timeout(PROBE_MS) });
@@ -159,43 +159,43 @@ async function greets(host: string, port: number): Promise<void> {
   }
 }
 
-async function saysOk(url: string): Promise<void> {
+async function probeHttp(url: string): Promise<void> {
   const answer = await fetch(url, { signal: AbortSignal.timeout(PROBE_MS) });
   await answer.arrayBuffer();
-  if (!answer.ok) throw new Error(`it answers ${answer.status}`);
+  if (!answer.ok) throw new Error(`it returned HTTP ${answer.status}`);
 }
 
-/** @param server `10.64.0.2:1053` */
-async function resolves(server: string, names: readonly string[]): Promise<void> {
+/** @param server address and port, e.g. `10.64.0.2:1053` */
+async function probeDns(server: string, names: readonly string[]): Promise<void> {
   const resolver = new Resolver({ timeout: PROBE_MS / 2, tries: 2 });
   resolver.setServers([server]);
   await Promise.all(names.map((name) => resolver.resolve4(name)));
 }
 
-/** The answer, or why there was none in time. */
-export async function asked<T>(question: Promise<T>): Promise<{ found?: T; problems: string[] }> {
+/** Returns the probe's result, or its error or timeout as a problem. */
+export async function asked<T>(probe: Promise<T>): Promise<{ found?: T; problems: string[] }> {
   const late = sleep(
     PROBE_MS - 100,
-    { problems: [`no answer within ${PROBE_MS / 1_000} s`] },
+    { problems: [`no response within ${PROBE_MS / 1_000} s`] },
     { ref: false },
   );
-  const answer = question.then(
+  const answer = probe.then(
     (found) => ({ found, problems: [] }),
     (error: unknown) => ({ problems: [reasonOf(error)] }),
   );
   return Promise.race([answer, late]);
 }
 
-/** Who asks hundreds at once is too busy to hear them in time, and would call all of them silent. */
-const AT_ONCE = 20;
+/** Probing hundreds of machines at once would overload the border and make all of them time out. */
+const BATCH_SIZE = 20;
 
-/** Those that do not answer, in their order. The next ones are asked when all before have answered, or had time to. */
-export async function failing<M>(machines: readonly M[], ask: (machine: M) => Promise<unknown>) {
-  const whyNot = async (one: M) => (await asked(ask(one))).problems.map((why) => ({ ...one, why }));
+/** Returns the machines whose probe fails, in order. A batch starts when the previous one ends or its time is up. */
+export async function failing<M>(machines: readonly M[], probe: (machine: M) => Promise<unknown>) {
+  const whyNot = async (one: M) => (await asked(probe(one))).problems.map((why) => ({ ...one, why }));
   const answers = [];
-  for (const some of batchesOf(machines, AT_ONCE)) {
-    answers.push(Promise.all(some.map(whyNot)));
-    await Promise.race([answers.at(-1), sleep(AT_ONCE * MS_A_MACHINE, 0, { ref: false })]);
+  for (const batch of batchesOf(machines, BATCH_SIZE)) {
+    answers.push(Promise.all(batch.map(whyNot)));
+    await Promise.race([answers.at(-1), sleep(BATCH_SIZE * MS_A_MACHINE, 0, { ref: false })]);
   }
   return (await Promise.all(answers)).flat(2);
 }

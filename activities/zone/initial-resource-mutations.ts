@@ -19,9 +19,9 @@ import { asActivity } from '../runtime/failures.ts';
 import type { ZoneAccess } from '../zone-access.ts';
 
 export interface ObjectsApplied {
-  /** Of objects that name none. */
+  /** Default namespace for objects that specify none. */
   readonly namespace: string;
-  /** Each as JSON, compressed, in Base64: see `resources.page`. */
+  /** Each object as gzipped JSON in Base64, as returned by `resources.page`. */
   readonly objects: readonly string[];
 }
 
@@ -30,7 +30,7 @@ const statusSchema = z.object({
   details: z.object({ causes: z.array(z.object({ field: z.string().optional() })).optional() }).optional(),
 });
 
-/** The API server and its webhooks quote what they refuse. Of their answer, this keeps the status, the reason and the names of fields. */
+/** Reduces an API error to its status, reason and field names, because the message may quote a Secret's content. */
 function withoutContent(error: unknown): unknown {
   if (!(error instanceof ApiException)) return error;
   let status: z.output<typeof statusSchema> = {};
@@ -41,29 +41,29 @@ function withoutContent(error: unknown): unknown {
   }
   const fields = status.details?.causes?.flatMap(({ field }) => field || []) ?? [];
   const where = fields.length === 0 ? '' : ` in ${fields.join(', ')}`;
-  const message = `the API server answered ${error.code} ${status.reason ?? 'Failure'}${where}. Its message may quote a secret and is withheld; "kubectl apply --dry-run=server" shows it`;
+  const message = `the API server returned ${error.code} ${status.reason ?? 'Failure'}${where}. Its message may quote a secret and is withheld; "kubectl apply --dry-run=server" shows it`;
   const body = JSON.stringify({ kind: 'Status', code: error.code, reason: status.reason, message });
   return new ApiException(error.code, message, body, {});
 }
 
-/** @throws {NotYet} until the signer has answered */
+/** @throws {NotYet} until a pki worker has delivered the Secrets */
 async function sealedObjects(
   read: ZoneAccess['resourceSecrets'],
   digest: string,
 ): Promise<KubernetesObject[]> {
   const text = await read?.(digest);
   if (text === undefined)
-    throw new NotYet('waiting for a pki worker to hand the Secrets to the border', 2_000);
+    throw new NotYet('waiting for a pki worker to deliver the Secrets to the border', 2_000);
   return parseExactJson(text) as KubernetesObject[];
 }
 
-/** @param s3 with the border's role, which may read the resources of its own zone */
+/** @param s3 client with the border's IAM role, which can read its own zone's initial resources */
 export const storedResourceMutations = (
   access: KubernetesAccess,
   s3: S3Client,
   resourceSecrets?: ZoneAccess['resourceSecrets'],
 ) => ({
-  /** Runs one stage, object by object; again is the same as once. Returns how many objects `resources.ready` has to wait for. */
+  /** Runs one stage of the initial resources, in order. Idempotent. Returns how many objects `resources.ready` awaits. */
   'resources.apply': asActivity('apply objects', async (ref: StageRef): Promise<{ awaited: number }> => {
     const { action, namespace, objects, awaited } = await readStage(s3, ref);
     const api = objectsApi(access, Context.current().cancellationSignal);
@@ -87,7 +87,7 @@ export const storedResourceMutations = (
 });
 
 export const initialResourceMutations = (access: KubernetesAccess) => ({
-  /** For plans without stages. Applies objects, one after the other; again is the same as once. Returns those that take a while to be ready. */
+  /** Applies objects in order, for plans without stages. Idempotent. Returns the objects that must become ready. */
   'objects.apply': asActivity(
     'apply objects',
     async ({ namespace, objects }: ObjectsApplied): Promise<readonly ObjectRef[]> => {

@@ -20,17 +20,17 @@ import { asActivity } from '../runtime/failures.ts';
 export interface ResourcesWanted {
   readonly bucket: string;
   readonly digest: string;
-  /** Place of the first object. */
+  /** Index of the first object. */
   readonly from: number;
 }
 
-/** Characters in one answer: a payload carries 32 KiB. */
+/** Maximum characters per page, to stay within the 32 KiB payload limit. */
 const PAGE_LENGTH = 26_000;
 const DELAY_MS = 2_000;
 
-/** What others rendered and sent: read where there are credentials, applied where the API server is reached. */
+/** Reads the initial resources that a client rendered and uploaded. The zone's Temporal worker applies them. */
 export const renderedQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
-  /** Some objects of what a zone begins with, compressed; `next` is the place of those that follow. */
+  /** Returns one page of a zone's initial resources, compressed. `next` is the index where the next page starts. */
   'resources.page': asActivity(
     'read initial resources',
     async ({ bucket, digest, from }: ResourcesWanted) => {
@@ -48,13 +48,13 @@ export const renderedQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
     },
   ),
 
-  /** Those objects of what a zone has begun with that are to go on working. */
+  /** Returns the initial resources that are expected to keep running. */
   'resources.lasting': asActivity(
     'read initial resources',
     async ({ bucket, digests }: { readonly bucket: string; readonly digests: readonly string[] }) => {
       const all = await Promise.all(digests.map((digest) => readRendered(s3, bucket, digest)));
       return all.flatMap(({ namespace, objects, stages }) => {
-        // Not hooks, which may have been deleted.
+        // Exclude hooks, which may have been deleted.
         const awaited = stages && new Set(stages.flatMap((stage) => stage.awaited));
         return lastingOf(
           objects.filter((_, at) => awaited?.has(at) ?? true),
@@ -66,15 +66,15 @@ export const renderedQueries = ({ s3 }: Pick<Clients, 's3'>) => ({
 });
 
 export const storedResourceQueries = (access: KubernetesAccess, s3: Clients['s3']) => ({
-  /** Waits until what a stage awaits is ready. Fails as soon as one of its jobs or pods has failed. */
+  /** Waits until a stage's objects are ready. Fails as soon as one of its jobs or pods has failed. */
   'resources.ready': asActivity('check objects', async (ref: StageRef) => {
     const { namespace, awaited } = await readStage(s3, ref);
     const api = objectsApi(access, Context.current().cancellationSignal);
     const check = async ({ object, label }: StagedObject): Promise<string[]> => {
-      const seen = await orNoObject(api.read(refOf(object, namespace)));
-      const failure = failureOf(object, seen);
+      const live = await orNoObject(api.read(refOf(object, namespace)));
+      const failure = failureOf(object, live);
       if (failure !== undefined) throw new ZonewrightError('GateFailed', `${label} has failed: ${failure}`);
-      const because = unready(object, seen);
+      const because = unready(object, live);
       return because === undefined ? [] : [`${label}: ${because}`];
     };
     const missing = (await pMap(awaited, check, { concurrency: 8 })).flat();
@@ -84,18 +84,18 @@ export const storedResourceQueries = (access: KubernetesAccess, s3: Clients['s3'
 });
 
 export const objectQueries = (access: KubernetesAccess) => ({
-  /** Waits until each of these objects is what it shall be; says which are not, and why. */
+  /** Waits until all these objects are ready, and reports which are not and why. */
   'objects.ready': asActivity(
-    'look at objects',
+    'check objects',
     async ({ objects }: { readonly objects: readonly ObjectRef[] }) => {
       const api = objectsApi(access, Context.current().cancellationSignal);
-      const looked = await Promise.all(
+      const results = await Promise.all(
         objects.map(async (ref) => {
           const because = unready(ref, await orNoObject(api.read(ref)));
           return because === undefined ? [] : [`${ref.kind} ${ref.name}: ${because}`];
         }),
       );
-      const missing = looked.flat();
+      const missing = results.flat();
       if (missing.length > 0) throw new NotYet(`waiting for ${missing.join('; ')}`.slice(0, 1_000), DELAY_MS);
       return { ready: objects.length };
     },

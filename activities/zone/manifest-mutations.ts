@@ -26,13 +26,13 @@ import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 
-/** Every change says who makes it: a manifest has one writer at a time. */
+/** Every change names its operation, because a manifest has only one writer at a time. */
 export interface ManifestChange extends ObjectName {
   readonly operation: string;
   readonly at: string;
 }
 
-/** The first manifest of a zone is written from the plan that its creation keeps. */
+/** Input for a zone's first manifest, which is built from the stored plan of `CreateZone`. */
 export interface ManifestOpening extends ManifestChange {
   readonly spec: ZoneSpec;
   readonly facts: ZoneFacts;
@@ -40,14 +40,14 @@ export interface ManifestOpening extends ManifestChange {
 
 export interface ManifestNote extends ManifestChange {
   readonly made: readonly ManifestEntry[];
-  /** What the steps of `made` need, where the zone's own plan does not say it. */
+  /** Dependencies of the steps in `made` that are not part of the zone's original plan. */
   readonly needs?: ZoneManifest['needs'];
   readonly state?: ZoneState;
 }
 
 const signalOf = () => Context.current().cancellationSignal;
 
-/** A zone's manifest grows with the zone, so histories carry what changes, never the whole. */
+/** Activities that update a zone manifest. They take only the change, because a manifest can exceed a payload. */
 export const manifestMutations = (
   { s3, route53 }: Pick<Clients, 's3' | 'route53'>,
   { dns }: Pick<ActivitySettings, 'dns'>,
@@ -57,7 +57,7 @@ export const manifestMutations = (
     if (manifest.operation !== input.operation) throw heldBy(input, manifest);
     await putObject(s3, input, JSON.stringify(next(manifest)), { ifMatch: etag }, { signal: signalOf() });
   };
-  const mustLeadElsewhere = async (bucket: string, manifest: ZoneManifest) => {
+  const requireNoDnsTraffic = async (bucket: string, manifest: ZoneManifest) => {
     const { zone } = manifest;
     const why =
       leadsTo(zone, (await readEnvironment(s3, bucket, signalOf()))?.record) ??
@@ -65,54 +65,57 @@ export const manifestMutations = (
     if (why !== undefined) throw new ZonewrightError('Conflict', `Cannot destroy zone "${zone}": ${why}`);
   };
   return {
-    /** Begins the manifest of a zone that is not there yet. */
-    'manifest.open': asActivity('begin the manifest', async ({ spec, facts, ...input }: ManifestOpening) => {
-      const there = await readManifest(s3, input, signalOf());
-      if (there?.manifest.operation === input.operation) return;
-      if (there && there.manifest.state !== 'destroyed') throw heldBy(input, there.manifest);
+    /** Creates the manifest of a new zone. */
+    'manifest.open': asActivity('create the manifest', async ({ spec, facts, ...input }: ManifestOpening) => {
+      const existing = await readManifest(s3, input, signalOf());
+      if (existing?.manifest.operation === input.operation) return;
+      if (existing && existing.manifest.state !== 'destroyed') throw heldBy(input, existing.manifest);
       const plan = await readPlan<'CreateZone'>(planStore(s3, input.bucket), input.operation, signalOf());
       const first = { ...newManifest(plan, spec, input.at, facts), operation: input.operation };
-      await putObject(s3, input, JSON.stringify(first), overSeen(there?.etag), { signal: signalOf() });
+      await putObject(s3, input, JSON.stringify(first), overSeen(existing?.etag), { signal: signalOf() });
     }),
 
-    /** Takes over the manifest of a zone, to change the zone. */
+    /** Makes the operation the manifest's only writer, and sets the zone's state. */
     'manifest.hold': asActivity(
-      'hold the manifest',
+      'take ownership of the manifest',
       async ({ state, operation, at, ...name }: ManifestChange & { readonly state: ZoneState }) => {
         const { manifest, etag } = await mustReadManifest(s3, name, signalOf());
-        // What is being made or destroyed is no zone that other operations can work on.
+        // Other operations cannot run on a zone that is being created or destroyed.
         if (state === 'active') mustBeActive(manifest);
-        if (state === 'destroying') await mustLeadElsewhere(name.bucket, manifest);
+        if (state === 'destroying') await requireNoDnsTraffic(name.bucket, manifest);
         const held = { ...withState(manifest, state, at), operation };
         await putObject(s3, name, JSON.stringify(held), { ifMatch: etag }, { signal: signalOf() });
       },
     ),
 
-    /** Writes what the zone is to be from now on. */
+    /** Writes the zone's new spec and image id to the manifest. */
     'manifest.specify': asActivity(
       'write the manifest',
       ({ spec, imageId, ...input }: ManifestChange & Pick<ZoneManifest, 'spec' | 'imageId'>) =>
         change(input, (manifest) => ({ ...manifest, spec, imageId, updatedAt: input.at })),
     ),
 
+    /** Records the result of a migration in the manifest. */
     'manifest.migrate': asActivity('write the manifest', (input: ManifestChange & Migrated) =>
       change(input, (manifest) => ({ ...withMigrated(manifest, input), updatedAt: input.at })),
     ),
 
+    /** Adds or updates resource entries, and optionally sets the zone's state. */
     'manifest.note': asActivity('write the manifest', (input: ManifestNote) =>
       change(input, (manifest) => {
         const grown = withNeeds(manifest, input.needs ?? {});
-        const noted = input.made.reduce((all, entry) => withMade(all, entry, input.at), grown);
-        return input.state === undefined ? noted : withState(noted, input.state, input.at);
+        const updated = input.made.reduce((all, entry) => withMade(all, entry, input.at), grown);
+        return input.state === undefined ? updated : withState(updated, input.state, input.at);
       }),
     ),
 
+    /** Removes the entries of the given steps, and optionally sets the zone's state. */
     'manifest.forget': asActivity(
       'write the manifest',
       (input: ManifestChange & { readonly steps: readonly string[]; readonly state?: ZoneState }) =>
         change(input, (manifest) => {
-          const less = withoutMade(manifest, input.steps, input.at);
-          return input.state === undefined ? less : withState(less, input.state, input.at);
+          const updated = withoutMade(manifest, input.steps, input.at);
+          return input.state === undefined ? updated : withState(updated, input.state, input.at);
         }),
     ),
   };
@@ -121,6 +124,6 @@ export const manifestMutations = (
 const heldBy = ({ bucket, key }: ObjectName, manifest: ZoneManifest): ZonewrightError =>
   new ZonewrightError(
     'Conflict',
-    `Cannot write "${bucket}/${key}": zone "${manifest.zone}" is ${manifest.state} by operation "${manifest.operation ?? ''}"`,
+    `Cannot write "${bucket}/${key}": zone "${manifest.zone}" is ${manifest.state} and held by operation "${manifest.operation ?? ''}"`,
     { details: { state: manifest.state, operation: manifest.operation } },
   );

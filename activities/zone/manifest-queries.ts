@@ -15,39 +15,39 @@ import { mustBeWritable, type ObjectName } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { workerInstances } from '../../domain/zone/layout/pools.ts';
 
-/** What operations need of a zone's manifest; never the whole, which a history could not carry. */
+/** Activities that read excerpts of a zone manifest. A whole manifest can be too large for a workflow history. */
 export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
   const mustRead = (name: ObjectName) => mustReadManifest(s3, name, Context.current().cancellationSignal);
   return {
-    /** Says before anything is made whether a new zone's manifest can be written: none is there, and this worker may. */
-    'manifest.writable': asActivity('look whether the manifest can be written', async (name: ObjectName) => {
+    /** Preflight check for a new zone: it must not exist yet, and this worker must be allowed to write its manifest. */
+    'manifest.writable': asActivity('check that the manifest is writable', async (name: ObjectName) => {
       const signal = Context.current().cancellationSignal;
-      const there = await readManifest(s3, name, signal);
-      if (there !== undefined && there.manifest.state !== 'destroyed') {
-        const { zone, state } = there.manifest;
+      const existing = await readManifest(s3, name, signal);
+      if (existing !== undefined && existing.manifest.state !== 'destroyed') {
+        const { zone, state } = existing.manifest;
         throw new ZonewrightError('Conflict', `Cannot create zone "${zone}": it is ${state}`);
       }
       await mustBeWritable(s3, name, signal);
     }),
 
-    /** What operations on the zone plan from. */
+    /** Returns the basic facts about a zone that operations need for planning. */
     'manifest.about': asActivity('read the manifest', async (name: ObjectName): Promise<ZoneAbout> =>
       aboutZone((await mustRead(name)).manifest),
     ),
 
-    /** Ids of the instances of all workers, by their machines. */
+    /** Returns the instance ids of all worker nodes, by machine name. */
     'manifest.workers': asActivity('read the manifest', async (name: ObjectName) =>
       workerInstances((await mustRead(name)).manifest),
     ),
 
-    /** Some parts of a zone; never all of them, which a history could not carry. */
+    /** Returns the selected resource entries of the manifest. */
     'manifest.parts': asActivity(
       'read the manifest',
       async ({ bucket, key, ...wanted }: ObjectName & PartsWanted): Promise<readonly ManifestEntry[]> =>
         partsOf((await mustRead({ bucket, key })).manifest, wanted),
     ),
 
-    /** What a zone is, in short: enough to approve its destruction. */
+    /** Returns a summary of the zone, with enough detail to approve its destruction. */
     'manifest.summary': asActivity('read the manifest', async (name: ObjectName) => {
       const { manifest } = await mustRead(name);
       const { zone, domain, environment, state, createdAt, made, shared } = manifest;
@@ -64,7 +64,7 @@ export const manifestQueries = ({ s3 }: Pick<Clients, 's3'>) => {
       };
     }),
 
-    /** The next parts to unmake, at most `limit`, all of which can go at the same time; none when nothing is left. */
+    /** Returns up to `limit` resources that can be deleted next, in parallel. Empty when none are left. */
     'manifest.nextToGo': asActivity(
       'read the manifest',
       async ({ limit, ...name }: ObjectName & { readonly limit: number }): Promise<readonly DestroyStep[]> =>

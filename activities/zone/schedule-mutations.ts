@@ -17,10 +17,10 @@ export const scheduleMutations = (
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
   /**
-   * Rewrites a schedule of 0.1.0: its `retention` moves into the zone's rules, and the zone store gets a copy for `zone adopt`.
-   * Temporal's schedule changes last, so a retry still finds the `retention`.
+   * Migrates a schedule created by 0.1.0: moves its `retention` into the zone's retention rules, and stores a copy for
+   * `zone adopt`. The Temporal schedule is updated last, so a retry still finds the `retention`.
    */
-  'schedule.migrate': asActivity('rewrite a schedule', async ({ id }: { readonly id: string }) => {
+  'schedule.migrate': asActivity('migrate the schedule', async ({ id }: { readonly id: string }) => {
     const signal = Context.current().cancellationSignal;
     const handle = temporal.schedule.getHandle(id);
     const described = await handle.describe().catch((error: unknown) => {

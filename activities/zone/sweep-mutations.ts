@@ -16,74 +16,74 @@ import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { findLeftovers, leftOf, type AnyHandler, type Item, type Left, type Sweep } from './sweep-queries.ts';
 import type { ActivitySettings } from '../settings.ts';
 
-/** Machines and gateways take a while to go; what is still there then is reported. */
+/** Instances and gateways take a while to delete. Resources that still exist after this time are reported. */
 const REMOVAL_MS = 30_000;
 
 export const leftoversMutations = (
   { s3 }: Pick<Clients, 's3'>,
-  effects: Partial<ResourceHandlers>,
+  handlers: Partial<ResourceHandlers>,
   { pollMs, bucket }: Pick<ActivitySettings, 'pollMs' | 'bucket'>,
 ) => ({
-  /** Removes everything that an operation or a zone left behind, from the last made to the first; answers what stays. */
+  /** Deletes the leftovers of an operation or zone, in reverse dependency order. Returns those that remain. */
   'sweep.remove': asActivity('remove leftovers', (input: Sweep): Promise<readonly Left[]> =>
-    removeAll(effects, input, pollMs),
+    removeAll(handlers, input, pollMs),
   ),
 
-  /** The same for a zone whose manifest is lost, until nothing bears its tags any more. */
+  /** Deletes every resource that is tagged with a zone whose manifest is lost. Retries until none are left. */
   'zone.wiped': asActivity('wipe the zone', async ({ zone, environment }: LostZone): Promise<void> => {
     const scope = { zone, environment };
-    // What its machines wrote bears no tags, and is known by their roles only: these go last, when nobody writes any more.
-    mustBeGone(await removeAll(effects, { scope, kinds: kinds.filter((kind) => kind !== 'role') }, pollMs));
+    // Delete the IAM roles last: the objects that machines wrote are untagged and can only be found by role id.
+    mustBeGone(await removeAll(handlers, { scope, kinds: kinds.filter((kind) => kind !== 'role') }, pollMs));
     const signal = Context.current().cancellationSignal;
-    const roles = await findLeftovers(effects, { scope, kinds: ['role'] }, signal);
-    const made = roles.map(({ kind, leftover: { ref, step = '' } }) => ({ kind, ref, step }));
+    const roles = await findLeftovers(handlers, { scope, kinds: ['role'] }, signal);
+    const entries = roles.map(({ kind, leftover: { ref, step = '' } }) => ({ kind, ref, step }));
     await mayChange('DeleteObject', manifestKey(zone));
-    await emptyFolders(s3, bucket, machineFolders(zone, made), signal);
-    mustBeGone(await removeAll(effects, { scope }, pollMs));
+    await emptyFolders(s3, bucket, machineFolders(zone, entries), signal);
+    mustBeGone(await removeAll(handlers, { scope }, pollMs));
   }),
 });
 
-/** @throws {NotYet} naming some of what is left */
+/** @throws {NotYet} listing some of the remaining resources */
 function mustBeGone(left: readonly Left[]): void {
   if (left.length === 0) return;
   const named = left
     .slice(0, 5)
     .map(({ kind, id, because }) => `${kind} ${id}${because ? ` (${because})` : ''}`);
-  throw new NotYet(`${left.length} things are left: ${named.join(', ')}`, 1_000);
+  throw new NotYet(`${left.length} resources remain: ${named.join(', ')}`, 1_000);
 }
 
 async function removeAll(
-  effects: Partial<ResourceHandlers>,
+  handlers: Partial<ResourceHandlers>,
   input: Sweep,
   pollMs: number,
 ): Promise<readonly Left[]> {
   const signal = Context.current().cancellationSignal;
   const end = Date.now() + REMOVAL_MS;
-  let items = await findLeftovers(effects, input, signal);
+  let items = await findLeftovers(handlers, input, signal);
   while (items.length > 0) {
-    const problems = await removeOnce(effects, items, signal);
-    items = await findLeftovers(effects, input, signal);
+    const problems = await removeOnce(handlers, items, signal);
+    items = await findLeftovers(handlers, input, signal);
     if (Date.now() > end) return items.map((item) => leftOf(item, problems.get(item.leftover.id)));
     if (items.length > 0) await sleep(pollMs, undefined, { signal });
   }
   return [];
 }
 
-/** One pass in reverse order of dependence. What something else still blocks is left to the next pass. */
+/** Runs one pass in reverse dependency order. Resources that are still blocked are left for the next pass. */
 async function removeOnce(
-  effects: Partial<ResourceHandlers>,
+  handlers: Partial<ResourceHandlers>,
   items: readonly Item[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, string>> {
   const problems = new Map<string, string>();
   for (const kind of kinds.toReversed()) {
-    const effect = effects[kind] as AnyHandler | undefined;
+    const handler = handlers[kind] as AnyHandler | undefined;
     const ofKind = items.filter((item) => item.kind === kind);
     await pMap(
       ofKind,
       async ({ leftover }) => {
         try {
-          await effect?.remove(leftover.ref, undefined, { signal });
+          await handler?.remove(leftover.ref, undefined, { signal });
         } catch (error) {
           const known = error instanceof ZonewrightError ? error : fromCloudError(`remove ${kind}`, error);
           if (!(known instanceof NotYet) && known?.type !== 'CloudRefused') throw error;

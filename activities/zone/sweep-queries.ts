@@ -12,20 +12,20 @@ import type { ActivitySettings } from '../settings.ts';
 
 export interface Sweep {
   readonly scope: SweepScope;
-  /** Ids of what shall stay; neither removed nor reported. */
+  /** Ids of resources to keep. They are neither deleted nor reported. */
   readonly kept?: readonly string[];
-  /** Ids of what is meant, where that is not everything. */
+  /** If set, limits the sweep to these resource ids. */
   readonly only?: readonly string[];
-  /** Steps whose work is meant, where those are not all. */
+  /** If set, limits the sweep to resources created by these steps. */
   readonly steps?: readonly string[] | undefined;
-  /** Kinds to look for; all of them without it. */
+  /** Resource kinds to search. Default: all. */
   readonly kinds?: readonly Kind[];
 }
 
 export interface Left {
   readonly kind: Kind;
   readonly id: string;
-  /** Step and operation that made it, as its tags say. */
+  /** The step and operation that created the resource, according to its tags. */
   readonly step?: string;
   readonly operation?: string;
   /** Why it could not be removed. */
@@ -34,7 +34,7 @@ export interface Left {
 
 export interface SweepResult {
   readonly left: readonly Left[];
-  /** After this long every request that may still be under way has taken effect or died, milliseconds. */
+  /** Milliseconds after which all in-flight requests have taken effect or failed, so a second sweep is conclusive. */
   readonly againAfterMs: number;
 }
 
@@ -43,24 +43,24 @@ export type Item = { readonly kind: Kind; readonly leftover: Leftover<{ readonly
 
 export const sweepQueries = (
   { s3 }: Pick<Clients, 's3'>,
-  effects: Partial<ResourceHandlers>,
+  handlers: Partial<ResourceHandlers>,
   settings: Omit<ActivitySettings, 'dns'>,
 ) => ({
-  /** Everything that an operation or a zone left behind, in every kind. */
-  sweep: asActivity('look for leftovers', async (input: Sweep): Promise<SweepResult> => {
-    const items = await findLeftovers(effects, input, Context.current().cancellationSignal);
+  /** Lists the resources of all kinds that an operation or zone has left behind. */
+  sweep: asActivity('find leftover resources', async (input: Sweep): Promise<SweepResult> => {
+    const items = await findLeftovers(handlers, input, Context.current().cancellationSignal);
     const againAfterMs = settings.requestTimeoutMs + settings.consistencyWindowMs;
     return { left: items.map((item) => leftOf(item)), againAfterMs };
   }),
 
-  /** What bears the tags of a zone whose manifest is lost. */
-  'zone.lost': asActivity('look for the zone', async ({ zone, environment }: LostZone) => {
+  /** Plans the wipe of a zone whose manifest is lost, by listing the resources that have its tags. */
+  'zone.lost': asActivity("find the zone's resources", async ({ zone, environment }: LostZone) => {
     const signal = Context.current().cancellationSignal;
-    // Whoever asks may have another store in mind, and no manifest is there either.
+    // Check this worker's own bucket: the client may be configured with another one, which also has no manifest.
     const { bucket } = settings;
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, signal);
     mustBeLost(zone, stored?.manifest, (await readEnvironment(s3, bucket, signal))?.record);
-    const items = await findLeftovers(effects, { scope: { zone, environment } }, signal);
+    const items = await findLeftovers(handlers, { scope: { zone, environment } }, signal);
     return planWipe(
       zone,
       items.map((item) => leftOf(item)),
@@ -68,25 +68,27 @@ export const sweepQueries = (
   }),
 });
 
-/** Answers of megabytes in a large zone: asked for at the same time, none may come in time. */
-const GROWING: readonly Kind[] = ['instance', 'network-interface', 'data-volume', 'route-table'];
+/** In a large zone these listings are megabytes each and could all time out in parallel, so they run in sequence. */
+const LARGE_KINDS: readonly Kind[] = ['instance', 'network-interface', 'data-volume', 'route-table'];
 
 export async function findLeftovers(
-  effects: Partial<ResourceHandlers>,
+  handlers: Partial<ResourceHandlers>,
   { scope, kept = [], only, steps, kinds: wanted = kinds }: Sweep,
   signal: AbortSignal,
 ): Promise<Item[]> {
   const list = async (kind: Kind): Promise<Item[]> => {
-    const effect = effects[kind] as AnyHandler | undefined;
-    if (!effect || effect.leftovers === 'with its parent') return [];
-    return (await effect.leftovers(scope, { signal })).map((leftover) => ({ kind, leftover }));
+    const handler = handlers[kind] as AnyHandler | undefined;
+    if (!handler || handler.leftovers === 'with its parent') return [];
+    return (await handler.leftovers(scope, { signal })).map((leftover) => ({ kind, leftover }));
   };
   let last = Promise.resolve<Item[]>([]);
-  const inTurn = (kind: Kind) => (last = last.then(() => list(kind)));
-  const found = await Promise.all(wanted.map((kind) => (GROWING.includes(kind) ? inTurn(kind) : list(kind))));
-  const isMeant = (id: string) => !kept.includes(id) && (only?.includes(id) ?? true);
+  const listSequentially = (kind: Kind) => (last = last.then(() => list(kind)));
+  const found = await Promise.all(
+    wanted.map((kind) => (LARGE_KINDS.includes(kind) ? listSequentially(kind) : list(kind))),
+  );
+  const isSelected = (id: string) => !kept.includes(id) && (only?.includes(id) ?? true);
   const isOfSteps = (step = '') => steps?.includes(step) ?? true;
-  return found.flat().filter(({ leftover }) => isMeant(leftover.id) && isOfSteps(leftover.step));
+  return found.flat().filter(({ leftover }) => isSelected(leftover.id) && isOfSteps(leftover.step));
 }
 
 export function leftOf({ kind, leftover }: Item, because?: string): Left {

@@ -31,40 +31,40 @@ import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { findLeftovers, type AnyHandler } from './sweep-queries.ts';
 
-export const amendMutations = (effects: Partial<ResourceHandlers>) => ({
-  /** Changes a part where it stands; answers what identifies it from now on. */
-  'part.amend': asActivity('change a part', async ({ step, kind, ref, plan, former }: Amendment) => {
+export const amendMutations = (handlers: Partial<ResourceHandlers>) => ({
+  /** Updates a resource in place and returns its new ref. */
+  'part.amend': asActivity('update the resource', async ({ step, kind, ref, plan, former }: Amendment) => {
     const signal = Context.current().cancellationSignal;
-    const effect = effects[kind] as AnyHandler | undefined;
+    const handler = handlers[kind] as AnyHandler | undefined;
     const { noun, plan: schema } = resources[kind];
-    if (effect?.amend === undefined)
+    if (handler?.amend === undefined)
       throw new ZonewrightError('InvalidInput', `Cannot change "${step}": a ${noun} can only be replaced`);
     const read = (one: unknown) => parse(schema, one, `the plan of step "${step}"`);
-    return (await effect.amend(ref, read(plan), former.map(read), { signal })) as PartRef;
+    return (await handler.amend(ref, read(plan), former.map(read), { signal })) as PartRef;
   }),
 });
 
-const ELSEWHERE: readonly Kind[] = ['role', 'instance-profile', 'hosted-zone', 'load-balancer'];
-/** EC2 takes a thousand, and advises fewer. */
-const AT_ONCE = 200;
+const NON_EC2_KINDS: readonly Kind[] = ['role', 'instance-profile', 'hosted-zone', 'load-balancer'];
+/** Resources per EC2 tagging request. The limit is 1,000, but AWS recommends smaller batches. */
+const BATCH_SIZE = 200;
 
 export const tagMutations = (
   { ec2, iam, elb, route53 }: Pick<Clients, 'ec2' | 'iam' | 'elb' | 'route53'>,
-  effects: Partial<ResourceHandlers>,
+  handlers: Partial<ResourceHandlers>,
 ) => ({
-  /** Changes tags of all that bears those of a zone; again is the same as once. */
+  /** Sets or removes tags on all resources of a zone. Idempotent. */
   'zone.tagged': asActivity(
     'tag the zone',
     async ({ zone, environment, tags }: LostZone & { readonly tags: Changes }) => {
       const abortSignal = Context.current().cancellationSignal;
       await mayChange('CreateTags', manifestKey(zone));
       const scope = { zone, environment };
-      const items = await findLeftovers(effects, { scope, kinds: TAGGED_KINDS }, abortSignal);
+      const items = await findLeftovers(handlers, { scope, kinds: TAGGED_KINDS }, abortSignal);
       const refsOf = <K extends Kind>(kind: K) =>
         items.filter((item) => item.kind === kind).map(({ leftover }) => leftover.ref as RefOf<K>);
       const Tags = Object.entries(tags).flatMap(([Key, Value]) => (Value === null ? [] : [{ Key, Value }]));
       const TagKeys = Object.keys(tags).filter((key) => tags[key] === null);
-      // Never with an empty list, by which EC2 deletes all tags. What goes is first: IAM takes "team" and "Team" for one key.
+      // Never send an empty list, which makes EC2 delete all tags. Remove before adding: IAM tag keys ignore case.
       const change = async (
         client: { send(command: never, options: object): unknown },
         remove: object,
@@ -73,11 +73,13 @@ export const tagMutations = (
         if (TagKeys.length > 0) await client.send(remove as never, { abortSignal });
         if (Tags.length > 0) await client.send(add as never, { abortSignal });
       };
-      const ids = items.filter(({ kind }) => !ELSEWHERE.includes(kind)).map(({ leftover }) => leftover.id);
+      const ids = items
+        .filter(({ kind }) => !NON_EC2_KINDS.includes(kind))
+        .map(({ leftover }) => leftover.id);
       const keys = TagKeys.map((Key) => ({ Key }));
       for (const Resources of batchesOf(
-        [...new Set([...ids, ...(await ofMachines(ec2, scope, abortSignal))])],
-        AT_ONCE,
+        [...new Set([...ids, ...(await volumeAndInterfaceIds(ec2, scope, abortSignal))])],
+        BATCH_SIZE,
       ))
         await change(
           ec2,
@@ -96,9 +98,9 @@ export const tagMutations = (
           new UntagInstanceProfileCommand({ InstanceProfileName, TagKeys }),
           new TagInstanceProfileCommand({ InstanceProfileName, Tags }),
         );
-      for (const ResourceArns of (await ofBalancers(elb, refsOf('load-balancer'), abortSignal)).map((arn) => [
-        arn,
-      ]))
+      for (const ResourceArns of (await loadBalancerArns(elb, refsOf('load-balancer'), abortSignal)).map(
+        (arn) => [arn],
+      ))
         await change(
           elb,
           new RemoveTagsCommand({ ResourceArns, TagKeys }),
@@ -109,25 +111,29 @@ export const tagMutations = (
   ),
 });
 
-/** Volumes and interfaces, also those that come and go with a machine. */
-async function ofMachines(client: EC2Client, scope: LostZone, abortSignal: AbortSignal): Promise<string[]> {
+/** Lists the zone's volumes and network interfaces, including those created and deleted with an instance. */
+async function volumeAndInterfaceIds(
+  client: EC2Client,
+  scope: LostZone,
+  abortSignal: AbortSignal,
+): Promise<string[]> {
   const Filters = scopeFilters(scope);
   const volumes = await everything(
     paginateDescribeVolumes({ client }, { Filters }, { abortSignal }),
     (page) => page.Volumes,
   );
-  const cards = await everything(
+  const interfaces = await everything(
     paginateDescribeNetworkInterfaces({ client }, { Filters }, { abortSignal }),
     (page) => page.NetworkInterfaces,
   );
   return [
     ...volumes.flatMap(({ VolumeId }) => VolumeId ?? []),
-    ...cards.flatMap(({ NetworkInterfaceId }) => NetworkInterfaceId ?? []),
+    ...interfaces.flatMap(({ NetworkInterfaceId }) => NetworkInterfaceId ?? []),
   ];
 }
 
-/** With their groups and listeners. */
-async function ofBalancers(
+/** Returns the ARNs of the load balancers and of their target groups and listeners. */
+async function loadBalancerArns(
   elb: Clients['elb'],
   refs: readonly RefOf<'load-balancer'>[],
   signal: AbortSignal,
