@@ -1,7 +1,7 @@
 /**
- * Runs as `zonewright-border-agent.service` on a border: the projector, which turns what nodes announce into what
- * routers read, and the router's own agent. One process, since each would take as much memory by itself; two users of
- * the discovery etcd.
+ * Runs as `zonewright-border-agent.service` on a border. Contains the projector, which turns the nodes' registrations
+ * into the service records that routers read, and the router agent. They share a process to save memory, but connect to
+ * the discovery etcd as different users.
  */
 import { routerKey } from '../domain/discovery/keys.ts';
 import { isTold, settingsIn, type MachineConfig } from '../domain/machine-config.ts';
@@ -20,20 +20,20 @@ import { runRouter } from './router/router.ts';
 const config = readMachineConfig();
 const instanceId = variable('ZW_INSTANCE_ID');
 
-function httpsOf(told: MachineConfig): HttpsOptions | undefined {
-  if (!isTold(told, HTTPS_SETTINGS)) return undefined;
-  const { hstsSeconds } = settingsIn(told, HTTPS_SETTINGS);
-  return { folder: HTTPS_FOLDER, hstsSeconds, signIn: signInOf(told) };
+function httpsOf(machineConfig: MachineConfig): HttpsOptions | undefined {
+  if (!isTold(machineConfig, HTTPS_SETTINGS)) return undefined;
+  const { hstsSeconds } = settingsIn(machineConfig, HTTPS_SETTINGS);
+  return { folder: HTTPS_FOLDER, hstsSeconds, signIn: signInOf(machineConfig) };
 }
 
-function signInOf(told: MachineConfig): HttpsOptions['signIn'] {
-  if (!isTold(told, SIGN_IN_SETTINGS)) return undefined;
+function signInOf(machineConfig: MachineConfig): HttpsOptions['signIn'] {
+  if (!isTold(machineConfig, SIGN_IN_SETTINGS)) return undefined;
   const { proxy, router, user: group } = SIGN_IN_PLACE;
-  return { proxy, router, group, issuer: settingsIn(told, SIGN_IN_SETTINGS).issuer };
+  return { proxy, router, group, issuer: settingsIn(machineConfig, SIGN_IN_SETTINGS).issuer };
 }
 
-function metricsOf(told: MachineConfig, signal: AbortSignal): RouterMetrics | undefined {
-  if (!isMonitored(told)) return undefined;
+function metricsOf(machineConfig: MachineConfig, signal: AbortSignal): RouterMetrics | undefined {
+  if (!isMonitored(machineConfig)) return undefined;
   const metrics = new RouterMetrics();
   metrics.serve(LOCAL_METRICS.borderAgent, signal);
   return metrics;

@@ -1,4 +1,4 @@
-/** Runs as `zonewright-credentials.service` on a worker: keys, certificates and secrets of the services on this node. */
+/** Runs as `zonewright-credentials.service` on a worker node. Provides services with keys, certificates and secrets. */
 import { isTold } from '../domain/machine-config.ts';
 import { EVERY_NODE } from '../domain/machines/haproxy.ts';
 import { authorityProfile } from '../domain/pki/authorities.ts';
@@ -12,8 +12,8 @@ import { NodePods } from './host/pods.ts';
 import { readMachineConfig, untilStopped, variable } from './host/settings.ts';
 import { openOwnStore } from './host/relayed-store.ts';
 
-/** Certificates are renewed months before they end. */
-const EVERY_MS = 60_000;
+/** A slow interval is enough, because certificates are renewed months before they expire. */
+const INTERVAL_MS = 60_000;
 const AFTER_FAILURE_MS = 5_000;
 
 const config = readMachineConfig();
@@ -21,16 +21,16 @@ const { cluster, domain, role, storePrefix, zone } = config;
 const host = { role, instanceId: variable('ZW_INSTANCE_ID'), privateIp: variable('ZW_PRIVATE_IP') };
 
 await untilStopped(async (signal) => {
-  const bell = new Bell();
+  const trigger = new Bell();
   const pods = new NodePods(
     new KubernetesApi('/etc/kubernetes/kubelet.kubeconfig'),
     variable('ZW_NODE_NAME'),
   );
-  pods.onChange = bell.ring;
+  pods.onChange = trigger.ring;
   const store = await openOwnStore(config);
   const files = new MachineFiles('/');
   if (isTold(config, EVERY_NODE)) {
-    // By it this node's router knows services that speak TLS; where no public name does, it may not be read.
+    // The node's router verifies TLS services with this CA. It may be unreadable if no public service uses TLS.
     const text = await store.get(servicesAuthorityKey({ facts: { storePrefix }, zone }));
     if (text !== undefined) files.write({ path: authorityProfile('services', domain).path, text });
   }
@@ -43,16 +43,16 @@ await untilStopped(async (signal) => {
     endpoints: cluster.discovery.endpoints,
   });
   const secrets = new ServiceSecrets({ files, store, pods });
-  const roundOf = (what: string, keeper: { readonly round: () => Promise<number | undefined> }) =>
-    keeper.round().catch((error: unknown) => {
-      console.error(`cannot keep ${what}: ${(error as Error).message}`);
+  const roundOf = (what: string, reconciler: { readonly round: () => Promise<number | undefined> }) =>
+    reconciler.round().catch((error: unknown) => {
+      console.error(`cannot update ${what}: ${(error as Error).message}`);
       return Date.now() + AFTER_FAILURE_MS;
     });
   const round = async () => {
     const due = await Promise.all([roundOf('credentials', credentials), roundOf('secrets', secrets)]);
     return Math.min(...due.map((at = Infinity) => at));
   };
-  const rounds = makeRounds({ bell, signal, everyMs: EVERY_MS }, round);
+  const rounds = makeRounds({ bell: trigger, signal, everyMs: INTERVAL_MS }, round);
   await Promise.all([pods.follow(signal), rounds]).catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });

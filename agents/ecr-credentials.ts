@@ -1,5 +1,5 @@
 /**
- * Asked by the kubelet before it pulls an image from ECR: who is this machine to the registry? Its role is.
+ * The kubelet's credential provider for ECR. Returns a registry token obtained with the machine's IAM role.
  * https://kubernetes.io/docs/tasks/administer-cluster/kubelet-credential-provider/
  */
 import { Sha256 } from '@aws-crypto/sha256-js';
@@ -11,21 +11,21 @@ import { ecrRegistry, type EcrRegistry } from '../domain/aws/ecr.ts';
 
 const API = 'credentialprovider.kubelet.k8s.io/v1';
 const requestSchema = z.object({ apiVersion: z.literal(API), image: z.string() });
-const answerSchema = z.object({
+const responseSchema = z.object({
   authorizationData: z.array(z.object({ authorizationToken: z.base64() })).min(1),
 });
 const TIMEOUT_MS = 10_000;
 
 const { image } = requestSchema.parse(JSON.parse(await text(process.stdin)));
 const registry = ecrRegistry(image);
-if (registry === undefined) throw new Error(`Cannot tell the registry of "${image}": expected one of ECR`);
+if (registry === undefined) throw new Error(`Cannot get credentials for "${image}": expected an ECR image`);
 const [username = '', password = ''] = (await tokenFor(registry)).split(':');
 process.stdout.write(
   JSON.stringify({
     apiVersion: API,
     kind: 'CredentialProviderResponse',
     cacheKeyType: 'Registry',
-    // A token is good for twelve.
+    // Tokens are valid for twelve hours.
     cacheDuration: '6h0m0s',
     auth: { [registry.host]: { username, password } },
   }),
@@ -48,8 +48,8 @@ async function tokenFor({ region, suffix }: EcrRegistry): Promise<string> {
       'x-amz-target': 'AmazonEC2ContainerRegistry_V20150921.GetAuthorizationToken',
     },
   });
-  const answer = await fetch(url, { method, headers, body, signal: AbortSignal.timeout(TIMEOUT_MS) });
-  if (!answer.ok) throw new Error(`ECR answers ${answer.status}: ${await answer.text()}`);
-  const [data] = answerSchema.parse(await answer.json()).authorizationData;
+  const response = await fetch(url, { method, headers, body, signal: AbortSignal.timeout(TIMEOUT_MS) });
+  if (!response.ok) throw new Error(`ECR responded with HTTP ${response.status}: ${await response.text()}`);
+  const [data] = responseSchema.parse(await response.json()).authorizationData;
   return atob(data?.authorizationToken ?? '');
 }

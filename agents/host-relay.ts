@@ -1,4 +1,4 @@
-/** Runs as `zonewright-host-relay.service` on a border: the zone store for hosts that have no credentials of AWS. */
+/** Runs as `zonewright-host-relay.service` on a border. Proxies the zone store for hosts without AWS credentials. */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
@@ -9,35 +9,35 @@ import { readMachineConfig, untilStopped } from './host/settings.ts';
 import { openMachineStore } from './host/store.ts';
 import { relay } from './relay/relay.ts';
 
-const MOST_BYTES = 256 * 1024;
+const MAX_BODY_BYTES = 256 * 1024;
 
 const config = readMachineConfig();
 const store = await openMachineStore(config);
 
-async function answer(request: IncomingMessage): ReturnType<typeof relay> {
+async function handle(request: IncomingMessage): ReturnType<typeof relay> {
   const { method, url = '', headers, socket } = request;
-  const puts = method === 'PUT';
-  if (puts && !(Number(headers['content-length']) <= MOST_BYTES))
-    return [413, `expected a length of at most ${MOST_BYTES}`];
+  const isPut = method === 'PUT';
+  if (isPut && !(Number(headers['content-length']) <= MAX_BODY_BYTES))
+    return [413, `expected a Content-Length of at most ${MAX_BODY_BYTES} bytes`];
   const bearer = headers.authorization?.replace('Bearer ', '') ?? '';
   return relay(store, config, {
     path: url,
     from: socket.remoteAddress ?? '',
     bearer,
-    body: puts ? await text(request) : undefined,
+    body: isPut ? await text(request) : undefined,
   });
 }
 
 await untilStopped(async (signal) => {
-  const [cert, key] = ['crt', 'key'].map((ending) =>
-    readFileSync(`/etc/zonewright/pki/host-relay.${ending}`),
+  const [cert, key] = ['crt', 'key'].map((extension) =>
+    readFileSync(`/etc/zonewright/pki/host-relay.${extension}`),
   );
   const server = createServer({ cert, key, requestTimeout: 60_000 }, (request, response) => {
-    answer(request).then(
-      ([status, said]) => response.writeHead(status).end(said),
+    handle(request).then(
+      ([status, body]) => response.writeHead(status).end(body),
       (error: unknown) => {
         console.error(`cannot relay ${request.url}: ${String(error)}`);
-        response.writeHead(503).end('the zone store has not done it');
+        response.writeHead(503).end('the request to the zone store failed');
       },
     );
   });

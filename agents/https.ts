@@ -1,6 +1,6 @@
 /**
- * Runs as `zonewright-https.service` on a border, where the zone's file has `https`: certificates of public names, and the secrets by
- * which people sign in.
+ * Runs as `zonewright-https.service` on a border if the zone file has `https`. Manages the certificates of public host
+ * names and the secrets for user sign-in.
  */
 import { routerKey } from '../domain/discovery/keys.ts';
 import { isTold, settingsIn } from '../domain/machine-config.ts';
@@ -30,7 +30,7 @@ await untilStopped(async (signal) => {
   const store = await openMachineStore(config);
   const files = new MachineFiles('/');
   const installed = new InstalledCertificates(files, HTTPS_FOLDER);
-  // Zones that earlier versions made have none, and no service that speaks TLS.
+  // Zones created by earlier releases have no services CA, and no service that uses TLS.
   const authority = await store.get(servicesAuthorityKey({ facts: { storePrefix }, zone }));
   if (authority !== undefined) installed.writeAuthority(authority);
   const certificates = runPublicCertificates({

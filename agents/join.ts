@@ -1,4 +1,4 @@
-/** Runs as `zonewright-join.service` at every boot of a machine of a zone; the unit starts it again when it fails. */
+/** Runs as `zonewright-join.service` at every boot of a zone's machine. systemd restarts it if it fails. */
 import { readFileSync } from 'node:fs';
 import { joinZone } from './join/join.ts';
 import { JoinReport } from './join/report.ts';

@@ -1,6 +1,6 @@
 /**
- * Runs as `zonewright-presence.service` on a worker: announces the pods of this node that serve, and runs services that are units.
- * Where each node has a router, that one's agent is in here, too: a process of its own would take as much memory again.
+ * Runs as `zonewright-presence.service` on a worker node. Registers the node's serving pods in the discovery etcd, and
+ * runs the services that are systemd units. If every node has a router, the router agent shares this process to save memory.
  */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';

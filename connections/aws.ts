@@ -1,4 +1,4 @@
-/** The AWS clients that a client of zonewright reads with. What changes anything is the work of operations. */
+/** AWS clients for the CLI and the Slack bot. They mostly read; operations make the changes. */
 import { createRequire } from 'node:module';
 import type { EC2Client } from '@aws-sdk/client-ec2';
 import type { IAMClient } from '@aws-sdk/client-iam';
@@ -38,10 +38,10 @@ export function awsClientConfig(context: Pick<ZonewrightContext, 'aws'>, role?: 
 }
 
 /**
- * Gives `body` the clients of a context and closes them afterwards.
+ * Runs `body` with the AWS clients of a context, then closes them.
  *
- * @param role as which worker they ask; as the context's own credentials without it
- * @throws {ClientError} when AWS cannot be reached or refuses the context's credentials
+ * @param role assume this Temporal worker's IAM role (default: use the context's own credentials)
+ * @throws {ClientError} if AWS is unreachable or rejects the credentials
  */
 export async function withAws<T>(
   context: ZonewrightContext,
@@ -78,13 +78,13 @@ export async function withAws<T>(
 }
 
 /**
- * EC2's package, loaded in place: it costs more than the three others, and half of the commands do without. Required,
- * because an import reads its 2 MB once more for the names in it.
+ * Loads the EC2 package on first use: it is slower to load than S3, STS and Route 53 together, and half of the commands
+ * do not need it. Uses `require`, because `import` would parse its 2 MB a second time to find the exports.
  */
 export const loadEc2 = () =>
   createRequire(import.meta.url)('@aws-sdk/client-ec2') as typeof import('@aws-sdk/client-ec2');
 
-/** Asked by few commands. */
+/** The IAM and KMS packages also load on first use, because few commands need them. */
 export const loadIam = () =>
   createRequire(import.meta.url)('@aws-sdk/client-iam') as typeof import('@aws-sdk/client-iam');
 export const loadKms = () =>
@@ -108,14 +108,14 @@ const NOT_PERMITTED = new Set([
   'Forbidden',
 ]);
 
-/** What AWS or the way to it says, in our words; anything else is returned as it is. */
+/** Converts network, credential and permission errors to `ClientError`. Returns any other error unchanged. */
 export function asClientError(context: ZonewrightContext, error: unknown): unknown {
   if (!(error instanceof Error) || error instanceof ClientError) return error;
   const code = 'code' in error && typeof error.code === 'string' ? error.code : error.name;
   const where = `(context "${context.name}")`;
   if (UNREACHABLE.has(code) || UNREACHABLE.has(error.name)) {
-    const place = context.aws.endpoint ?? `AWS in "${context.aws.region}"`;
-    return new ClientError(EXIT.usage, `Cannot reach "${place}" ${where}`, { cause: error });
+    const target = context.aws.endpoint ?? `AWS in "${context.aws.region}"`;
+    return new ClientError(EXIT.usage, `Cannot reach "${target}" ${where}`, { cause: error });
   }
   if (BAD_CREDENTIALS.has(error.name)) {
     return new ClientError(EXIT.usage, `Cannot use the AWS credentials of context "${context.name}"`, {
@@ -124,7 +124,7 @@ export function asClientError(context: ZonewrightContext, error: unknown): unkno
     });
   }
   if (NOT_PERMITTED.has(error.name)) {
-    return new ClientError(EXIT.refused, `AWS does not permit this ${where}`, { cause: error });
+    return new ClientError(EXIT.refused, `AWS denied the request ${where}`, { cause: error });
   }
   return error;
 }

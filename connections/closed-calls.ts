@@ -1,4 +1,4 @@
-/** Calls that were to be tried once more when their connection closed. */
+/** Handles gRPC calls whose retry is still pending when the connection is closed. */
 import { InterceptingCall, Metadata, status } from '@grpc/grpc-js';
 import type { Interceptor } from '@grpc/grpc-js';
 
@@ -6,13 +6,13 @@ type NextCall = Parameters<Interceptor>[1];
 type Call = ReturnType<NextCall>;
 
 /**
- * Ends such a call as cancelled. Left alone, gRPC throws out of the timer of the retry, where nobody can catch it: a command
- * that had long said its last word, or had a better one to say, ended with a stack of library code.
+ * Ends a call on a closed connection with status CANCELLED. Otherwise gRPC throws from the retry timer, where the error
+ * cannot be caught, and the command crashes with a stack trace instead of its own result.
  */
 export const endWhenClosed: Interceptor = (options, nextCall) =>
-  new InterceptingCall(callOrNone(nextCall, options));
+  new InterceptingCall(callOrCancelled(nextCall, options));
 
-function callOrNone(nextCall: NextCall, options: Parameters<NextCall>[0]): Call {
+function callOrCancelled(nextCall: NextCall, options: Parameters<NextCall>[0]): Call {
   try {
     return nextCall(options);
   } catch (error) {

@@ -1,8 +1,9 @@
 /**
- * Contexts hold connections, as in kubectl: where Temporal is, which AWS account and region, the zone store, the
- * environment. Each is a file `<home>/contexts/<name>.yaml` or `.yml`; that of `sandbox` lies in the sandbox's home while it is up.
+ * A context holds connection settings, as in kubectl: the Temporal address, the AWS account and region, the zone store
+ * and the environment. Each context is a file `<home>/contexts/<name>.yaml` or `.yml`. The `sandbox` context is in the
+ * sandbox's home directory and exists only while the sandbox is up.
  *
- * `ZONEWRIGHT_CONTEXT` wins over `zonewright context use`, which wins over a sandbox that is up.
+ * Precedence: `ZONEWRIGHT_CONTEXT`, then `zonewright context use`, then a running sandbox.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -20,7 +21,7 @@ export interface ZonewrightContext extends ContextFile {
   readonly name: string;
 }
 
-/** Temporal as borders of zones reach it, and what they know it by. */
+/** The Temporal address and namespace that borders connect to, with the zone proxy's CA certificate if there is one. */
 export function temporalFromMachines({ temporal, zoneProxy }: ContextFile) {
   const { address, namespace, fromMachines = address } = temporal;
   if (zoneProxy === undefined) return { address: fromMachines, namespace };
@@ -31,7 +32,7 @@ export function temporalFromMachines({ temporal, zoneProxy }: ContextFile) {
 
 export const SANDBOX = 'sandbox';
 
-/** Folder of a person's contexts; `ZONEWRIGHT_HOME` moves it. */
+/** The user's configuration directory. `ZONEWRIGHT_HOME` overrides it. */
 export const configHome = (): string =>
   process.env['ZONEWRIGHT_HOME'] ??
   join(process.env['XDG_CONFIG_HOME'] ?? join(homedir(), '.config'), 'zonewright');
@@ -49,7 +50,7 @@ const currentFile = (): string => join(configHome(), 'current-context');
 const sandboxFile = (): string => sandboxContextFile(sandboxHomeIn(process.env));
 const sandboxIsUp = (): boolean => existsSync(sandboxFile());
 
-/** Names of all contexts there are, the built-in one included while a sandbox is up. */
+/** Lists all context names, including `sandbox` while a sandbox is up. */
 export function contextNames(): string[] {
   const folder = contextsFolder();
   const files = existsSync(folder) ? readdirSync(folder).filter((name) => EXTENSION.test(name)) : [];
@@ -59,7 +60,7 @@ export function contextNames(): string[] {
   return (sandboxIsUp() ? [...names, SANDBOX] : names).toSorted();
 }
 
-/** Name of the context that commands use, or undefined where there is none to use. */
+/** Name of the context that commands use; undefined if none is selected and no sandbox is up. */
 export function currentContextName(): string | undefined {
   const chosen = process.env['ZONEWRIGHT_CONTEXT'] || readCurrent();
   return chosen ?? (sandboxIsUp() ? SANDBOX : undefined);
@@ -70,26 +71,26 @@ function readCurrent(): string | undefined {
   return readFileSync(currentFile(), 'utf8').trim() || undefined;
 }
 
-/** Remembers the context to use from now on. */
+/** Validates a context and saves it as the current one. */
 export function useContext(name: string): void {
   loadContext(name);
   mkdirSync(configHome(), { recursive: true });
-  const draft = `${currentFile()}.${process.pid}`;
-  writeFileSync(draft, `${name}\n`);
-  renameSync(draft, currentFile());
+  const tempFile = `${currentFile()}.${process.pid}`;
+  writeFileSync(tempFile, `${name}\n`);
+  renameSync(tempFile, currentFile());
 }
 
 /**
- * The context of this name, or the current one.
+ * Loads a context (default: the current one).
  *
- * @throws {ClientError} when there is none, or none of this name
- * @throws {InvalidInput} when its file is wrong
+ * @throws {ClientError} if no context is selected or the name is unknown
+ * @throws {InvalidInput} if the context file is invalid
  */
 export function loadContext(name: string | undefined = currentContextName()): ZonewrightContext {
   if (name === undefined) {
     throw new ClientError(
       EXIT.usage,
-      'Cannot tell which context to use: none is chosen and no sandbox is up',
+      'Cannot tell which context to use: none is selected and no sandbox is up',
       {
         expectation: '"zonewright sandbox up", or "zonewright init" and "zonewright context use <name>"',
       },
@@ -111,7 +112,7 @@ function fileContext(name: string): ZonewrightContext {
   const path = contextPath(name);
   if (!/^[\w.-]+$/.test(name) || !existsSync(path)) {
     const known = contextNames();
-    throw new ClientError(EXIT.usage, `Cannot use context "${name}": there is none of this name`, {
+    throw new ClientError(EXIT.usage, `Cannot use context "${name}": no such context`, {
       expectation:
         known.length > 0 ? `one of ${known.join(', ')}` : `a file "${name}.yaml" in "${contextsFolder()}"`,
     });
@@ -127,7 +128,7 @@ function readContext(name: string, path: string): ZonewrightContext {
 }
 
 /**
- * A run of an operation in the Temporal UI; undefined where the context knows none.
+ * The URL of an operation's run in the Temporal UI; undefined if no UI is configured.
  *
  * @param fallbackUi used if the context has no `temporal.ui`
  */

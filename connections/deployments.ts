@@ -1,33 +1,33 @@
-/** Versions of the workers that run workflows, as Temporal keeps them. An operation stays with the one it began with. */
+/** Reads and sets Temporal worker deployment versions. An operation stays pinned to the version that it started on. */
 import { isGrpcServiceError, type Client } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 export const DEPLOYMENT = 'zonewright';
 
 /**
- * `current`: new operations begin on it. `draining`: some of its operations are open, so its workers must run.
- * `drained`: none is, so they may go. `inactive`: it was never current.
+ * `current`: new operations start on this version. `draining`: it has open operations, so its workers must keep running.
+ * `drained`: it has no open operations, so its workers can stop. `inactive`: it has never been current.
  */
 export type VersionState = 'current' | 'draining' | 'drained' | 'inactive';
 
 export interface WorkerVersion {
-  /** Hash of the workflows' code. */
+  /** Hash of the workflow code. */
   readonly version: string;
   readonly state: VersionState;
-  /** When its first worker came. */
+  /** When the first worker of this version connected. */
   readonly createdAt: string;
-  /** When new operations first began on it; absent where none ever did. */
+  /** When this version first became current; absent if it never did. */
   readonly activeSince?: string;
 }
 
 export interface WorkerVersions {
-  /** The latest first. */
+  /** Newest first. */
   readonly versions: readonly WorkerVersion[];
-  /** Says what was seen: who changes the current version by it changes nothing that he has not seen. */
+  /** Temporal's conflict token. A change of the current version fails if the deployment changed after this read. */
   readonly seen: Uint8Array;
 }
 
-/** By the numbers of Temporal's API (`WorkerDeploymentVersionStatus`). We never ramp. */
+/** Maps Temporal's `WorkerDeploymentVersionStatus`. zonewright never uses ramping. */
 const STATES: Readonly<Record<number, VersionState>> = {
   2: 'current',
   3: 'current',
@@ -36,25 +36,25 @@ const STATES: Readonly<Record<number, VersionState>> = {
 };
 
 const NOT_FOUND = 5;
-/** Somebody else has changed the deployment, or no worker of the version is there. */
+/** The deployment was changed concurrently, or the version has no workers. */
 const FAILED_PRECONDITION = 9;
 
-/** Just after a change the server may say for a moment that there is no such deployment: that counts when it is said twice. */
-const DENIED_MS = 300;
+/** Right after a change the server can briefly report that the deployment does not exist, so read again after this. */
+const RECHECK_MS = 300;
 
 export async function workerVersions(client: Client): Promise<WorkerVersions> {
   const first = await describe(client);
-  return first.versions.length > 0 ? first : sleep(DENIED_MS).then(() => describe(client));
+  return first.versions.length > 0 ? first : sleep(RECHECK_MS).then(() => describe(client));
 }
 
 async function describe(client: Client): Promise<WorkerVersions> {
   const { namespace } = client.options;
   try {
-    const answer = await client.workflowService.describeWorkerDeployment({
+    const response = await client.workflowService.describeWorkerDeployment({
       namespace,
       deploymentName: DEPLOYMENT,
     });
-    const versions = (answer.workerDeploymentInfo?.versionSummaries ?? []).map(
+    const versions = (response.workerDeploymentInfo?.versionSummaries ?? []).map(
       ({ deploymentVersion, status, createTime, firstActivationTime }): WorkerVersion => ({
         version: deploymentVersion?.buildId ?? '',
         state: STATES[Number(status)] ?? 'inactive',
@@ -64,7 +64,7 @@ async function describe(client: Client): Promise<WorkerVersions> {
     );
     return {
       versions: versions.toSorted((a, b) => b.createdAt.localeCompare(a.createdAt)),
-      seen: answer.conflictToken ?? new Uint8Array(),
+      seen: response.conflictToken ?? new Uint8Array(),
     };
   } catch (error) {
     if (isGrpcServiceError(error) && Number(error.code) === NOT_FOUND)
@@ -73,15 +73,19 @@ async function describe(client: Client): Promise<WorkerVersions> {
   }
 }
 
-/** Lets new operations begin on a version. Returns false when what was seen is no longer so. */
-export async function makeCurrent(client: Client, version: string, seen: Uint8Array): Promise<boolean> {
+/** Makes new operations start on a version. Returns false if the conflict token `seen` is stale or it has no workers. */
+export async function makeCurrent(
+  client: Client,
+  version: string,
+  conflictToken: Uint8Array,
+): Promise<boolean> {
   const { namespace, connection: _, ...options } = client.options;
   try {
     await client.workflowService.setWorkerDeploymentCurrentVersion({
       namespace,
       deploymentName: DEPLOYMENT,
       buildId: version,
-      conflictToken: seen,
+      conflictToken,
       identity: options.identity,
     });
     return true;

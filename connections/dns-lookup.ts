@@ -14,7 +14,7 @@ import {
 import { ZonewrightError } from '../domain/errors.ts';
 
 export interface DnsSettings {
-  /** Recursive resolvers as `address` or `address:port`; the computer's own without it. */
+  /** Recursive resolvers as `address` or `address:port` (default: the system's resolvers). */
   readonly resolvers?: readonly string[];
   /** Port of authoritative name servers. */
   readonly port?: number;
@@ -28,29 +28,29 @@ interface Server {
 export interface Question {
   readonly name: string;
   readonly type: RecordType;
-  /** False to ask an authoritative server for what it itself knows. */
+  /** False to query an authoritative server for its own data only. */
   readonly recursive: boolean;
 }
 
 const TIMEOUT_MS = 3_000;
 
-/** Asks DNS itself and not an API: what it answers is what the world sees. */
+/** Queries DNS servers directly, so results are what the public sees. Node's resolver hides authority sections. */
 export class DnsLookup implements Dns {
   readonly #resolvers: readonly Server[];
   readonly #port: number;
 
   constructor(settings: DnsSettings = {}) {
     this.#port = settings.port ?? 53;
-    this.#resolvers = (settings.resolvers ?? getServers()).map((text) => serverOf(text));
+    this.#resolvers = (settings.resolvers ?? getServers()).map((text) => parseServer(text));
   }
 
-  /** Asks the recursive resolvers, one after another until one answers. */
+  /** Tries the recursive resolvers in order until one responds. */
   async resolve(name: string, type: RecordType, signal: AbortSignal): Promise<string[]> {
     const message = await firstAnswer(this.#resolvers, { name, type, recursive: true }, signal);
     return valuesOfType(message.answers, type, name);
   }
 
-  /** Asks the name servers of these names, by their addresses, for what they themselves know. */
+  /** Resolves the addresses of the name servers and sends them a non-recursive query. */
   async askAuthority(
     nameServers: readonly string[],
     name: string,
@@ -64,14 +64,14 @@ export class DnsLookup implements Dns {
     if (servers.length === 0) {
       throw new ZonewrightError(
         'CloudUnavailable',
-        `Cannot ask name servers ${nameServers.join(', ')}: none of them has an address`,
+        `Cannot query name servers ${nameServers.join(', ')}: none of them resolves to an address`,
       );
     }
     return firstAnswer(servers, { name, type, recursive: false }, signal);
   }
 }
 
-function serverOf(text: string): Server {
+function parseServer(text: string): Server {
   if (isIPv6(text)) return { address: text, port: 53 };
   const [, bracketed, plain, port] = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(text) ?? [];
   return { address: bracketed ?? plain ?? text, port: Number(port ?? 53) };
@@ -82,35 +82,39 @@ async function firstAnswer(
   question: Question,
   signal: AbortSignal,
 ): Promise<DnsMessage> {
-  let last: unknown;
+  let lastError: unknown;
   for (const server of servers) {
     signal.throwIfAborted();
     try {
-      const message = await ask(server, question);
-      // 2 and 5: this server fails or refuses; another may not.
+      const message = await queryServer(server, question);
+      // Accept NOERROR (0) and NXDOMAIN (3). After SERVFAIL or REFUSED, try the next server.
       if (message.code === 0 || message.code === 3) return message;
-      last = new Error(`${server.address} answered with code ${message.code}`);
+      lastError = new Error(`${server.address} answered with code ${message.code}`);
     } catch (error) {
-      last = error;
+      lastError = error;
     }
   }
-  throw new ZonewrightError('CloudUnavailable', `Cannot look up "${question.name}": no name server answers`, {
-    cause: last,
-    details: { servers: servers.map(({ address, port }) => `${address}:${port}`) },
-  });
+  throw new ZonewrightError(
+    'CloudUnavailable',
+    `Cannot look up "${question.name}": no name server responded`,
+    {
+      cause: lastError,
+      details: { servers: servers.map(({ address, port }) => `${address}:${port}`) },
+    },
+  );
 }
 
-/** By datagram, and by stream when the answer does not fit. */
-async function ask(server: Server, question: Question): Promise<DnsMessage> {
+/** Queries over UDP, and again over TCP if the response is truncated. */
+async function queryServer(server: Server, question: Question): Promise<DnsMessage> {
   const query = buildQuery(question);
-  const message = await askByDatagram(server, query);
-  return message.isTruncated ? askByStream(server, query) : message;
+  const message = await queryOverUdp(server, query);
+  return message.isTruncated ? queryOverTcp(server, query) : message;
 }
 
-function askByDatagram({ address, port }: Server, query: Packet): Promise<DnsMessage> {
+function queryOverUdp({ address, port }: Server, query: Packet): Promise<DnsMessage> {
   return new Promise((resolve, reject) => {
     const socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4');
-    const timer = setTimeout(() => done(new Error(`${address}:${port} does not answer`)), TIMEOUT_MS);
+    const timer = setTimeout(() => done(new Error(`${address}:${port} did not respond`)), TIMEOUT_MS);
     const done = (result: Error | DnsMessage) => {
       clearTimeout(timer);
       socket.close();
@@ -118,16 +122,16 @@ function askByDatagram({ address, port }: Server, query: Packet): Promise<DnsMes
       else resolve(result);
     };
     socket.once('error', done);
-    // Connected, so that only this server's datagrams arrive.
+    // A connected socket receives datagrams only from this server.
     socket.connect(port, address, () => socket.send(dnsPacket.encode(query)));
     socket.on('message', (bytes) => {
       if (bytes.length < 12 || bytes.readUInt16BE(0) !== query.id) return;
-      done(decoded(bytes));
+      done(decodeResponse(bytes));
     });
   });
 }
 
-function askByStream({ address, port }: Server, query: Packet): Promise<DnsMessage> {
+function queryOverTcp({ address, port }: Server, query: Packet): Promise<DnsMessage> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host: address, port, timeout: TIMEOUT_MS });
     let received = Buffer.alloc(0);
@@ -136,11 +140,11 @@ function askByStream({ address, port }: Server, query: Packet): Promise<DnsMessa
       received = Buffer.concat([received, bytes]);
       if (received.length < 2 || received.length < 2 + received.readUInt16BE(0)) return;
       socket.destroy();
-      const result = decoded(received.subarray(2));
+      const result = decodeResponse(received.subarray(2));
       if (result instanceof Error) reject(result);
       else resolve(result);
     });
-    socket.on('timeout', () => socket.destroy(new Error(`${address}:${port} does not answer`)));
+    socket.on('timeout', () => socket.destroy(new Error(`${address}:${port} did not respond`)));
     socket.on('error', reject);
     socket.on('close', () => reject(new Error(`${address}:${port} closed the connection`)));
   });
@@ -159,7 +163,7 @@ function buildQuery({ name, type, recursive }: Question): Packet {
 }
 
 /** Returns the error for a malformed message instead of throwing it, because the callers are socket listeners. */
-function decoded(bytes: Buffer): DnsMessage | Error {
+function decodeResponse(bytes: Buffer): DnsMessage | Error {
   try {
     const {
       id = 0,

@@ -1,16 +1,16 @@
-/** Whether anybody works on what an operation waits for. */
+/** Checks whether Temporal workers are polling the task queues that an operation waits on. */
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
 import { workerVersions, type WorkerVersion } from './deployments.ts';
 import { ClientError, EXIT } from './errors.ts';
 
-/** Of Temporal's API: workflow tasks, activity tasks. */
+/** Temporal's `TaskQueueType`. */
 export const TASKS = { workflows: 1, activities: 2 } as const;
-/** Of its versioning behaviours. */
+/** Temporal's `VERSIONING_BEHAVIOR_PINNED`. */
 const PINNED = 1;
-/** A poll lasts a minute, and the server notes when it began. */
+/** A long poll lasts up to a minute, and the server records only its start. */
 const RECENT_MS = 75_000;
 
-/** True when a worker (of this version, where one is given) has asked the queue for tasks within the last minute. */
+/** True if a worker (of this version, if given) has polled the task queue within the last minute. */
 export async function isPolled(
   client: Client,
   queue: string,
@@ -30,16 +30,16 @@ export async function isPolled(
   );
 }
 
-/** Of Temporal's API: a task that no worker has taken up yet. */
+/** Temporal's state for a task that no worker has started yet. */
 const SCHEDULED = 1;
-/** Whoever polls a queue takes up what comes there within moments; one that was killed still counts as a poller. */
+/** A live poller starts a task within this time. A killed worker is still listed as a poller for a while. */
 export const TAKEN_UP_MS = 3_000;
 
 type Described = Pick<WorkflowExecutionDescription, 'taskQueue' | 'raw'>;
 type Time = { readonly seconds?: unknown } | null | undefined;
 const msOf = (time: Time): number => Number(time?.seconds ?? Infinity) * 1_000;
 
-/** Queues in which something of a workflow has waited for so long and no worker has taken it up. */
+/** Lists the task queues in which a task of this workflow has waited longer than `sinceMs` without being started. */
 export function untakenQueues({ taskQueue, raw }: Described, sinceMs = TAKEN_UP_MS): string[] {
   const before = Date.now() - sinceMs;
   const { pendingWorkflowTask: own, pendingActivities } = raw;
@@ -52,25 +52,28 @@ export function untakenQueues({ taskQueue, raw }: Described, sinceMs = TAKEN_UP_
   ];
 }
 
-/** What is asked of workers that are not there. */
+/** The error for a task queue that has no live worker. */
 export const nobodyPolls = (queue: string): ClientError =>
-  new ClientError(EXIT.failed, `No worker takes up what waits in "${queue}"`, {
-    expectation: 'a worker of it; in the sandbox "zonewright sandbox up" starts what has died',
+  new ClientError(EXIT.failed, `No Temporal worker is polling task queue "${queue}"`, {
+    expectation:
+      'a running worker for this queue; in the sandbox, "zonewright sandbox up" restarts stopped workers',
   });
 
-/** The version of workers that an operation ends on; none where it goes on with each release. */
-const versionOf = ({ workflowExecutionInfo }: WorkflowExecutionDescription['raw']): string | undefined => {
+/** The worker version that a workflow is pinned to; undefined if it upgrades automatically. */
+const pinnedVersionOf = ({
+  workflowExecutionInfo,
+}: WorkflowExecutionDescription['raw']): string | undefined => {
   const { behavior, deploymentVersion } = workflowExecutionInfo?.versioningInfo ?? {};
   return Number(behavior) === PINNED ? (deploymentVersion?.buildId ?? undefined) : undefined;
 };
 
-/** False if an operation is pinned to a version whose workers are gone. A query would wait for its whole time-out. */
+/** False if an operation is pinned to a version whose workers are gone. A query would wait for its whole timeout. */
 export async function canBeQueried(client: Client, { taskQueue, raw }: Described): Promise<boolean> {
-  const version = versionOf(raw);
+  const version = pinnedVersionOf(raw);
   return version === undefined || isPolled(client, taskQueue, 'workflows', version);
 }
 
-/** Versions that need workers and have none: the current one, and those with open operations. */
+/** Lists the versions that need workers but have none: the current version, and those with open operations. */
 export async function unservedVersions(client: Client, queue: string): Promise<WorkerVersion[]> {
   const { versions } = await workerVersions(client);
   const needed = versions.filter(({ state }) => state === 'current' || state === 'draining');
@@ -80,7 +83,7 @@ export async function unservedVersions(client: Client, queue: string): Promise<W
   return needed.filter((_, at) => !polled[at]);
 }
 
-/** What it means that a version has no worker, and what to do about it. */
+/** Explains the effect of a version having no worker, and how to fix it. */
 export const unservedAdvice = ({ version, state }: WorkerVersion): string =>
   state === 'current'
     ? `new operations cannot start; start a worker of version ${version}, or choose another with "zonewright workers promote"`
@@ -90,7 +93,7 @@ async function currentVersion(client: Client): Promise<string | undefined> {
   return (await workerVersions(client)).versions.find(({ state }) => state === 'current')?.version;
 }
 
-/** Queues that an open operation waits for and that no worker polls: its own, and those of its activities. */
+/** Lists the workflow and activity task queues that an open operation waits on and that no worker polls. */
 export async function unpolledQueues(client: Client, described: Described): Promise<string[]> {
   const { taskQueue, raw } = described;
   const activities = (raw.pendingActivities ?? []).flatMap(({ activityOptions }) => {
@@ -99,11 +102,12 @@ export async function unpolledQueues(client: Client, described: Described): Prom
   });
   const untaken = untakenQueues(described);
   // An operation that has not had its first task is not pinned yet: it waits for the current version.
-  const version = versionOf(raw) ?? (untaken.includes(taskQueue) ? await currentVersion(client) : undefined);
+  const version =
+    pinnedVersionOf(raw) ?? (untaken.includes(taskQueue) ? await currentVersion(client) : undefined);
   const isServed = await isPolled(client, taskQueue, 'workflows', version);
   const own = version === undefined ? taskQueue : `${taskQueue} (version ${version})`;
   const others = [...new Set(activities)];
   const polled = await Promise.all(others.map((queue) => isPolled(client, queue, 'activities')));
-  const isSilent = (queue: string, at: number) => !polled[at] || untaken.includes(queue);
-  return [...new Set([...(isServed ? [] : [own]), ...others.filter(isSilent)])];
+  const isUnpolled = (queue: string, at: number) => !polled[at] || untaken.includes(queue);
+  return [...new Set([...(isServed ? [] : [own]), ...others.filter(isUnpolled)])];
 }

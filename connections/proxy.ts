@@ -1,4 +1,4 @@
-/** Connects the HTTP libraries in use to the proxy rules of domain/network/proxy.ts. Without proxy variables they keep their defaults. */
+/** Applies the proxy rules of domain/network/proxy.ts to each HTTP library. Has no effect without proxy variables. */
 import { Agent as HttpAgent, type ClientRequest } from 'node:http';
 import { Agent as HttpsAgent, type AgentOptions } from 'node:https';
 import { createRequire } from 'node:module';
@@ -11,7 +11,7 @@ const undici = () => createRequire(import.meta.url)('undici') as typeof import('
 
 let dispatcher: Dispatcher | undefined;
 
-/** For undici and WebSockets. It decides for each origin, so also after a redirect. */
+/** A dispatcher for undici and WebSockets. It picks the proxy per origin, so redirects are handled correctly. */
 export function proxyDispatcher(): Dispatcher | undefined {
   if (!hasProxy(process.env)) return undefined;
   const { Agent, Pool, ProxyAgent } = undici();
@@ -23,7 +23,7 @@ export function proxyDispatcher(): Dispatcher | undefined {
   }));
 }
 
-/** `fetch` for servers outside a zone. */
+/** A proxy-aware `fetch` for servers outside a zone. */
 export function outboundFetch(url: string | URL, init: RequestInit = {}): Promise<Response> {
   const through = proxyDispatcher();
   if (through === undefined) return fetch(url, init);
@@ -31,12 +31,12 @@ export function outboundFetch(url: string | URL, init: RequestInit = {}): Promis
   return (undici().fetch as unknown as typeof fetch)(url, { ...init, dispatcher: through as never });
 }
 
-/** For `node:http` and `node:https`: hands each request to a direct agent or to one for the proxy. */
+/** An agent for `node:http` and `node:https` that sends each request either directly or through the proxy. */
 export class OutboundAgent extends BaseAgent {
   readonly #options: AgentOptions;
   readonly #agents = new Map<string, Promise<HttpAgent>>();
 
-  /** @param options of the agents that make the connections */
+  /** @param options passed to the underlying agents */
   constructor(options: AgentOptions = {}) {
     // The base class adds these to each request, which is how TLS options reach the server behind a tunnel.
     super(options);
@@ -50,7 +50,7 @@ export class OutboundAgent extends BaseAgent {
       `${scheme}://${/^[^[].*:|^:/.test(host) ? `[${host}]` : host}:${port}`,
       process.env,
     );
-    // Large S3 uploads say "Expect: 100-continue", and the agent for plain HTTP would send their headers twice.
+    // Large S3 uploads send "Expect: 100-continue", and the agent for plain HTTP would send their headers twice.
     const tunnels = secureEndpoint || request.hasHeader('expect');
     const key = `${scheme} ${tunnels} ${proxy}`;
     const agent = this.#agents.get(key) ?? this.#create(secureEndpoint, tunnels, proxy);
@@ -80,10 +80,10 @@ export interface AwsProxySettings {
   readonly clientConfig?: Pick<AwsProxySettings, 'requestHandler'>;
 }
 
-/** The SDK's own limit. */
+/** The SDK's default socket limit. */
 const AWS_SOCKETS = 50;
 
-/** Settings of an AWS SDK client. The SDK asks the instance metadata service without them, so always directly. */
+/** Proxy settings for an AWS SDK client. The SDK always contacts the instance metadata service directly. */
 export function awsProxySettings(): AwsProxySettings {
   if (!hasProxy(process.env)) return {};
   const handler = () => {

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { LIMITS } from '../domain/input/limits.ts';
 
-/** The bytes of a file or pipe, up to one more than the limit of file size: enough for `parseYaml` to refuse it. */
+/** Reads a file or pipe up to one byte past the size limit, which is enough for `parseYaml` to reject it. */
 export function readLimited(path: string): Uint8Array {
   const bytes = Buffer.allocUnsafe(LIMITS.fileBytes + 1);
   const file = openSync(path, 'r');

@@ -1,4 +1,4 @@
-/** As whom AWS is asked: whoever the context says, or in the role that it names for a worker. */
+/** Selects AWS credentials: the context's own, or those of the IAM role that it configures for a Temporal worker. */
 import {
   AssumeRoleCommand,
   GetCallerIdentityCommand,
@@ -17,15 +17,15 @@ interface Connection extends AwsProxySettings {
   readonly credentials?: NonNullable<STSClientConfig['credentials']>;
 }
 
-/** Settings of any AWS client. Sessions of a role are renewed before they end. */
+/** Connection settings for any AWS client. The SDK renews the session of an assumed role before it expires. */
 export function connectionOf({ aws }: Pick<ContextFile, 'aws'>, role?: WorkerRole): Connection {
   const { roles, permissionsBoundary: _, ...own } = aws;
   const RoleArn = role && roles?.[role];
   const connection = { ...own, ...awsProxySettings() };
-  return RoleArn === undefined ? connection : { ...connection, credentials: () => openSession(own, RoleArn) };
+  return RoleArn === undefined ? connection : { ...connection, credentials: () => assumeRole(own, RoleArn) };
 }
 
-async function openSession(own: Connection, RoleArn: string) {
+async function assumeRole(own: Connection, RoleArn: string) {
   const sts = new STSClient({ ...own, ...awsProxySettings() });
   try {
     // An instance profile may supply this very role, and AWS refuses a role that assumes itself.
@@ -36,7 +36,7 @@ async function openSession(own: Connection, RoleArn: string) {
     );
     const { AccessKeyId, SecretAccessKey, SessionToken, Expiration } = Credentials ?? {};
     if (!AccessKeyId || !SecretAccessKey || !SessionToken || !Expiration)
-      throw new Error(`STS gave no whole credentials of "${RoleArn}"`);
+      throw new Error(`STS returned incomplete credentials for role "${RoleArn}"`);
     return {
       accessKeyId: AccessKeyId,
       secretAccessKey: SecretAccessKey,

@@ -1,4 +1,4 @@
-/** Gives a verb the Temporal client of the current context and closes it afterwards. */
+/** Runs a command with the Temporal client of the current context, then closes the connection. */
 import type { Client } from '@temporalio/client';
 import type { ZonewrightContext } from './contexts.ts';
 

@@ -1,8 +1,8 @@
 import { status } from '@grpc/grpc-js';
 import { isGrpcServiceError } from '@temporalio/client';
 
-/** Said of a server that is away, overloaded or just starting, not of what it was asked. */
-const SILENT: readonly number[] = [
+/** gRPC codes of a server that is down, overloaded or starting, as opposed to one that rejects the request. */
+const TRANSIENT_CODES: readonly number[] = [
   status.UNAVAILABLE,
   status.DEADLINE_EXCEEDED,
   status.RESOURCE_EXHAUSTED,
@@ -11,9 +11,9 @@ const SILENT: readonly number[] = [
   status.UNKNOWN,
 ];
 
-/** Whether Temporal did not answer, so that the same question may have an answer later. */
+/** True if Temporal was unavailable, so the same request may succeed later. */
 export function isSilence(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause)
-    if (isGrpcServiceError(at)) return SILENT.includes(Number(at.code));
+    if (isGrpcServiceError(at)) return TRANSIENT_CODES.includes(Number(at.code));
   return false;
 }

@@ -1,4 +1,4 @@
-/** The typed Temporal client of a context. */
+/** Connects to the Temporal server of a context. */
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { getCACertificates } from 'node:tls';
@@ -10,18 +10,18 @@ import type { ZonewrightContext } from './contexts.ts';
 import { ClientError, EXIT } from './errors.ts';
 import { isTraced } from './traced.ts';
 
-/** How long it may take until somebody listens. */
+/** Timeout for the TCP connection. */
 const CONNECT_TIMEOUT_MS = 5_000;
-/** How long a server that listens may take to answer the first call: one that has just begun is slow. */
-const FIRST_ANSWER_MS = 20_000;
+/** Timeout for the first call. A server that has just started is slow. */
+const FIRST_CALL_TIMEOUT_MS = 20_000;
 
-/** What calls of a client go through: they are tried again, but not once the connection was closed. */
+/** gRPC interceptors that retry calls until the connection is closed. */
 export const CALLS: Interceptor[] = [makeGrpcRetryInterceptor(defaultGrpcRetryOptions()), endWhenClosed];
 
 /**
  * Connects to the context's Temporal; close with `client.connection.close()`.
  *
- * @throws {ClientError} naming the address when nobody answers there
+ * @throws {ClientError} if the server is unreachable
  */
 export async function connectTemporal(context: ZonewrightContext): Promise<Client> {
   const { address, namespace } = context.temporal;
@@ -29,7 +29,7 @@ export async function connectTemporal(context: ZonewrightContext): Promise<Clien
     await probe(address);
     const connection = await Connection.connect({
       ...connectionOptions(context),
-      connectTimeout: FIRST_ANSWER_MS,
+      connectTimeout: FIRST_CALL_TIMEOUT_MS,
       interceptors: CALLS,
       // Direct, as for workers. grpc-js would send even loopback connections to `https_proxy`.
       channelArgs: { 'grpc.enable_http_proxy': 0 },
@@ -45,11 +45,12 @@ export async function connectTemporal(context: ZonewrightContext): Promise<Clien
 export function unreachableTemporal({ name, temporal }: ZonewrightContext, cause: unknown): ClientError {
   return new ClientError(EXIT.usage, `Cannot reach Temporal at "${temporal.address}" (context "${name}")`, {
     cause,
-    expectation: 'a Temporal server at this address; "zonewright context show" says where it comes from',
+    expectation:
+      'a Temporal server at this address; "zonewright context show" shows where the address is configured',
   });
 }
 
-/** gRPC tries again for as long as it may; where nobody listens that is known at once. */
+/** Fails immediately if the port is closed. gRPC would keep retrying until its timeout. */
 function probe(address: string): Promise<void> {
   const at = address.lastIndexOf(':');
   const host = address.slice(0, at).replace(/^\[|\]$/g, '');
@@ -63,7 +64,7 @@ function probe(address: string): Promise<void> {
   });
 }
 
-/** Address, TLS and API key of the context's Temporal, for clients and workers alike. */
+/** Address, TLS settings and API key of the context's Temporal, for both clients and workers. */
 export function connectionOptions({
   temporal,
 }: ZonewrightContext): Pick<ConnectionOptions, 'address' | 'tls'> & { readonly apiKey?: string } {
@@ -80,15 +81,15 @@ export function connectionOptions({
     ...key,
     tls: {
       ...(serverName === undefined ? {} : { serverNameOverride: serverName }),
-      serverRootCACertificate: caFile === undefined ? knownAuthorities() : readFileSync(caFile),
+      serverRootCACertificate: caFile === undefined ? trustedCas() : readFileSync(caFile),
       ...pair,
     },
   };
 }
 
 /**
- * Those that Node brings and those of the system. Left to themselves the client would trust only the first and the
- * worker only the second, of which a slim container has none.
+ * Node's bundled CAs plus the system's. By default the client would trust only Node's and the worker only the system's,
+ * and a slim container has no system CAs.
  */
-const knownAuthorities = (): Buffer =>
+const trustedCas = (): Buffer =>
   Buffer.from([...new Set([...getCACertificates('default'), ...getCACertificates('system')])].join('\n'));

@@ -1,4 +1,4 @@
-/** True where the standard variables of OpenTelemetry ask for traces; nothing of it is loaded otherwise. */
+/** True if the standard OpenTelemetry variables enable tracing. Otherwise no OpenTelemetry code is loaded. */
 export function isTraced(env: NodeJS.ProcessEnv = process.env): boolean {
   const { OTEL_SDK_DISABLED, OTEL_TRACES_EXPORTER } = env;
   if (OTEL_SDK_DISABLED === 'true' || OTEL_TRACES_EXPORTER === 'none') return false;

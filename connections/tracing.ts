@@ -1,4 +1,4 @@
-/** Spans for OpenTelemetry, from a command to the operation that it starts. Loaded only where `isTraced()`. */
+/** OpenTelemetry spans, from a command to the operation that it starts. Loaded only if tracing is enabled. */
 import {
   context,
   propagation,
@@ -19,7 +19,7 @@ import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
 import { TRACE_HEADER } from '../domain/tracing.ts';
 import { OutboundAgent } from './proxy.ts';
 
-/** Random ids; but the span of a workflow's run has one that others know before it is sent. */
+/** Generates random ids, unless `known` is set: a workflow run's span id is in use before that span is exported. */
 const ids = {
   known: undefined as string | undefined,
   generateTraceId: (): string => randomBytes(16).toString('hex'),
@@ -31,20 +31,20 @@ const ids = {
 };
 
 /**
- * Sends spans as `OTEL_*` says.
+ * Starts exporting spans as configured by the `OTEL_*` variables.
  *
- * @param service name of this process, where `OTEL_SERVICE_NAME` gives none
- * @returns ends it, once everything is sent or given up
+ * @param service the service name to use if `OTEL_SERVICE_NAME` is not set
+ * @returns a function that flushes pending spans and shuts tracing down
  */
 export async function startTracing(service: string): Promise<() => Promise<void>> {
-  // Only here: it takes as long to load as the rest of a command, and most people never trace.
+  // Imported here: it takes as long to load as the rest of a command, and most users never trace.
   const { NodeSDK } = await import('@opentelemetry/sdk-node');
   const traceExporter = hasProxy(process.env) ? await exporterBehindProxy(process.env) : undefined;
   const sdk = new NodeSDK({
     ...(traceExporter && { traceExporter }),
     serviceName: process.env['OTEL_SERVICE_NAME'] ?? service,
-    // Metrics and logs are Prometheus' and journald's.
     idGenerator: ids,
+    // Metrics go to Prometheus and logs to journald, not through OpenTelemetry.
     metricReaders: [],
     logRecordProcessors: [],
   });
@@ -69,7 +69,7 @@ async function exporterBehindProxy(env: NodeJS.ProcessEnv): Promise<OTLPTraceExp
   const { OTLPTraceExporter } = await (otlp('PROTOCOL') === 'http/json'
     ? import('@opentelemetry/exporter-trace-otlp-http')
     : import('@opentelemetry/exporter-trace-otlp-proto'));
-  // With an agent of ours, the exporter no longer reads these variables.
+  // With a custom agent, the exporter no longer reads these variables.
   const [ca, cert, key] = ['CERTIFICATE', 'CLIENT_CERTIFICATE', 'CLIENT_KEY'].map((name) => {
     const path = otlp(name);
     return path ? readFileSync(path) : undefined;
@@ -77,28 +77,28 @@ async function exporterBehindProxy(env: NodeJS.ProcessEnv): Promise<OTLPTraceExp
   return new OTLPTraceExporter({ httpAgentOptions: () => new OutboundAgent({ ca, cert, key }) });
 }
 
-interface Place extends SpanOptions {
-  /** What it is part of; without it, what is at work in this context. */
+interface SpanPlacement extends SpanOptions {
+  /** The parent context (default: the active context). */
   readonly parent?: Context;
-  /** Its id, where others know it already. */
+  /** A predetermined span id, if child spans already refer to it. */
   readonly id?: string;
 }
 
-export function beginSpan(name: string, { parent = context.active(), id, ...options }: Place): Span {
+export function beginSpan(name: string, { parent = context.active(), id, ...options }: SpanPlacement): Span {
   ids.known = id;
   return trace.getTracer('zonewright').startSpan(name, options, parent);
 }
 
-/** Does something as a span. @param isFailure false for errors that are none */
+/** Runs `body` in a span. @param isFailure returns false for errors that should not mark the span as failed */
 export async function inSpan<T>(
   name: string,
-  place: Place,
+  placement: SpanPlacement,
   body: (span: Span) => Promise<T>,
   isFailure: (error: unknown) => boolean = () => true,
 ): Promise<T> {
-  const span = beginSpan(name, place);
+  const span = beginSpan(name, placement);
   try {
-    return await context.with(trace.setSpan(place.parent ?? context.active(), span), () => body(span));
+    return await context.with(trace.setSpan(placement.parent ?? context.active(), span), () => body(span));
   } catch (error) {
     if (isFailure(error)) failed(span, error instanceof Error ? error.message : String(error));
     throw error;
@@ -110,7 +110,7 @@ export async function inSpan<T>(
 export const failed = (span: Span, message: string): Span =>
   span.setStatus({ code: SpanStatusCode.ERROR, message });
 
-/** What the headers of a workflow or activity say that it is part of. */
+/** Extracts the trace context from the headers of a workflow or activity. */
 export function contextIn(headers: Headers): Context | undefined {
   const sent = headers[TRACE_HEADER];
   return sent === undefined
@@ -124,7 +124,7 @@ function withTrace(headers: Headers): Headers {
   return { ...headers, [TRACE_HEADER]: defaultPayloadConverter.toPayload(carrier) };
 }
 
-/** Lets a client say with what it starts which span that is part of. */
+/** A client interceptor that wraps each workflow start in a span and passes the trace context to the workflow. */
 export const startInSpan: WorkflowClientInterceptor = {
   startWithDetails: (input, next) =>
     inSpan(`StartWorkflow:${input.workflowType}`, { kind: SpanKind.PRODUCER }, () =>

@@ -1,11 +1,11 @@
-/** What a change of the current worker version needs besides the change itself. */
+/** Promotes a Temporal worker version and deletes old versions. */
 import { type Client, isGrpcServiceError } from '@temporalio/client';
 import { randomUUID } from 'node:crypto';
 import { KEEPER_TYPE } from '../domain/lock/messages.ts';
 import { WATCH_TYPE } from '../domain/zone/operations/watch.ts';
 import { DEPLOYMENT, makeCurrent, workerVersions, type WorkerVersions } from './deployments.ts';
 
-/** Numbers of Temporal's API. */
+/** Enum values of Temporal's API. */
 const WORKFLOW_TASK_COMPLETED = 7;
 const EXCLUDE_SIGNALS_AND_UPDATES = [1, 2];
 const NOT_FOUND = 5;
@@ -14,10 +14,10 @@ const NOT_FOUND = 5;
 const KEPT_VERSIONS = 50;
 
 /**
- * Makes a version current. Keepers and watches move to the current version, and older code cannot replay what newer code
- * recorded. So after a step back they are restarted from the beginning of their run.
+ * Makes a version current. Lock managers and watches move to the current version, and older code cannot replay what
+ * newer code recorded. So after a rollback they are reset to the start of their run.
  *
- * @param versions as they were read before the change
+ * @param versions the versions as read before the change
  * @returns false if the versions have changed since, or no worker of this version runs
  */
 export async function promoteVersion(
@@ -28,14 +28,14 @@ export async function promoteVersion(
   if (!(await makeCurrent(client, version, seen))) return false;
   const createdAt = versions.find((one) => one.version === version)?.createdAt ?? '';
   // Also true if the version was current already, so that repeating an interrupted promotion completes it.
-  const isStepBack = versions.some((one) => one.createdAt > createdAt && one.activeSince !== undefined);
-  if (isStepBack) await restartKeepersAndWatches(client);
+  const isRollback = versions.some((one) => one.createdAt > createdAt && one.activeSince !== undefined);
+  if (isRollback) await restartKeepersAndWatches(client);
   return true;
 }
 
 /**
- * Neither loses anything: the lock is in the zone store, waiting operations ask the keeper again, and a node replacement that
- * a watch has started goes on without it.
+ * A reset loses nothing: the lock is in the zone store, waiting operations repeat their request to the lock manager,
+ * and a node replacement that a watch has started continues on its own.
  */
 async function restartKeepersAndWatches(client: Client): Promise<void> {
   const query = `WorkflowType IN ('${KEEPER_TYPE}', '${WATCH_TYPE}') AND ExecutionStatus = 'Running'`;
@@ -50,7 +50,7 @@ async function restartKeepersAndWatches(client: Client): Promise<void> {
 
 async function restartRun(client: Client, workflowId: string): Promise<void> {
   const { namespace } = client.options;
-  // The list lags behind: the workflow can have ended, or continued as another run.
+  // The list lags behind: the workflow may have ended or continued as new.
   const { status, runId } = await client.workflow.getHandle(workflowId).describe();
   if (status.name !== 'RUNNING') return;
   const { events } = await client.workflow.getHandle(workflowId, runId).fetchHistory();

@@ -1,4 +1,4 @@
-/** The zone store: objects whole, folders page by page. */
+/** Reads, writes and lists objects in the zone store, for clients. */
 import {
   DeleteObjectCommand,
   GetObjectCommand,
@@ -14,11 +14,11 @@ import type { AwsClients } from './aws.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
 
-/** The text of an object; `undefined` where there is none. */
+/** Reads an object as text; `undefined` if it does not exist. */
 export const readText = async (aws: S3, bucket: string, key: string): Promise<string | undefined> =>
   (await readSeen(aws, bucket, key))?.text;
 
-/** The same, with the ETag by which `writeOver` knows it again. */
+/** Like `readText`, but also returns the ETag for a later conditional write. */
 export async function readSeen(
   { s3 }: S3,
   bucket: string,
@@ -35,24 +35,24 @@ export async function readSeen(
   }
 }
 
-/** Writes an object, whatever was there. */
+/** Writes an object unconditionally. */
 export async function writeText({ s3 }: S3, Bucket: string, Key: string, Body: string): Promise<void> {
   await s3.send(new PutObjectCommand({ Bucket, Key, Body, ContentType: 'application/json' }));
 }
 
 /**
- * Writes over what was seen and nothing else.
+ * Writes an object only if it is unchanged since the caller read it.
  *
- * @param seen its ETag; absent where there was nothing
- * @returns false when there is something else by now
+ * @param etag the ETag that the caller read; undefined if the object did not exist
+ * @returns false if the object has changed
  */
 export async function writeOver(
   { s3 }: S3,
   { bucket: Bucket, key: Key }: { readonly bucket: string; readonly key: string },
   text: string,
-  seen: string | undefined,
+  etag: string | undefined,
 ): Promise<boolean> {
-  const condition = seen === undefined ? { IfNoneMatch: '*' } : { IfMatch: seen };
+  const condition = etag === undefined ? { IfNoneMatch: '*' } : { IfMatch: etag };
   const object = { Bucket, Key, Body: text, ContentType: 'application/json', ...condition };
   try {
     await s3.send(new PutObjectCommand(object));
@@ -65,10 +65,10 @@ export async function writeOver(
 }
 
 /**
- * A JSON document; `undefined` where there is none.
+ * Reads and validates a JSON document; `undefined` if it does not exist.
  *
- * @param what it is, as an error names it: "manifest"
- * @throws {InvalidInput} when it is not what the schema says
+ * @param what the kind of document, for error messages, e.g. "manifest"
+ * @throws {InvalidInput} if the document does not match the schema
  */
 export async function readDocument<S extends z.ZodType>(
   aws: S3,
@@ -82,7 +82,7 @@ export async function readDocument<S extends z.ZodType>(
     : readStored(schema, text, `${what} "${object.bucket}/${object.key}"`);
 }
 
-/** Deletes an object with all versions that were kept of it. */
+/** Deletes all versions and delete markers of an object. */
 export async function deleteObject({ s3 }: S3, Bucket: string, Key: string): Promise<void> {
   for (;;) {
     const page = await s3.send(new ListObjectVersionsCommand({ Bucket, Prefix: Key }));
@@ -92,7 +92,7 @@ export async function deleteObject({ s3 }: S3, Bucket: string, Key: string): Pro
   }
 }
 
-/** Objects below a prefix. */
+/** Lists the objects with a prefix. */
 export async function listObjects(
   { s3 }: S3,
   Bucket: string,
@@ -105,7 +105,7 @@ export async function listObjects(
   return objects;
 }
 
-/** Names of the folders right below a prefix that ends with a slash. */
+/** Lists the names of the folders directly under a prefix, which must end with a slash. */
 export async function listFolders({ s3 }: S3, Bucket: string, Prefix: string): Promise<string[]> {
   const folders: string[] = [];
   const pages = paginateListObjectsV2({ client: s3 }, { Bucket, Prefix, Delimiter: '/' });

@@ -3,7 +3,7 @@ import { isTold, settingsIn, type MachineConfig } from '../../domain/machine-con
 import { ALERTS, ALERTS_PLACE, type AlertReceiver } from '../../domain/machines/alerts.ts';
 import type { MachineFile } from '../host/files.ts';
 
-/** Whom Alertmanager tells, by the zone's file, or else by the image; nothing in zones without it. */
+/** Alertmanager's config, with the zone file's receivers or else the image's default. Empty if alerting is off. */
 export function alertsFiles(
   config: MachineConfig,
   read: (path: string) => string | undefined,

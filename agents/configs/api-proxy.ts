@@ -3,14 +3,14 @@ import { authorityProfile } from '../../domain/pki/authorities.ts';
 import type { MachineFile } from '../host/files.ts';
 
 /**
- * The machine's own way to the API servers: HAProxy, TCP, over the slots of the directors, whether one lives there or
- * not. A director counts while its API server says by TLS that it is ready. One that is gone is known after an
- * interval and two connection time-outs (4.5 s at most); its connections are cut then, so that clients dial anew.
- * One that only answers slowly has five seconds for it. Where none is ready in time, as when the only one has too much
- * to do, whoever takes connections is asked all the same: clients see for themselves who it is.
+ * Config of the machine's local HAProxy, which balances TCP connections to the API servers over all director slots,
+ * occupied or not. A director is in rotation while its `/readyz` passes over TLS. A dead one is detected after one check
+ * interval and two connect timeouts (at most 4.5 s), and its connections are closed so that clients reconnect. A slow
+ * one has five seconds to respond. If none is ready, for example because the only director is overloaded, traffic goes
+ * to any director that accepts connections; clients verify its certificate themselves.
  */
 export function apiProxyConfig({ cluster, domain }: MachineConfig): MachineFile {
-  // The name that is asked for is one that only this slot's certificate bears.
+  // The SNI name of each check appears only in the certificate of that slot.
   const ready = cluster.directors.map(
     (address, slot) => `${serverLine(address, slot)} check-sni director-${slot}.zone.local`,
   );

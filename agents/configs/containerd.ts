@@ -2,20 +2,20 @@ import type { MachineFile } from '../host/files.ts';
 
 const CRI = 'plugins."io.containerd.grpc.v1.cri"';
 
-/** Key and value as TOML writes them, by section; the section before the first header is `''`. */
+/** TOML keys and raw values by section. The section before the first header is `''`. */
 type Sections = Map<string, Map<string, string>>;
 
 /**
- * Configuration of containerd, in its version 2, which later releases read too.
+ * containerd's config in format version 2, which later releases also read.
  *
- * @param cgroupDriver the kubelet's: both must manage cgroups the same way
- * @param profile settings that win, key by key; plain `key = value` lines under section headers
+ * @param cgroupDriver the kubelet's cgroup driver, which containerd must match
+ * @param profile overrides, applied key by key: plain `key = value` lines under section headers
  */
 export function containerdConfig(cgroupDriver: unknown, profile: string | undefined): MachineFile {
   const sections: Sections = new Map([
     ['', new Map([['version', '2']])],
     [CRI, new Map([['sandbox_image', '"zonewright.dev/pause:1"']])],
-    // What an image has there of single registries: mirrors, authorities. Read at each pull.
+    // Per-registry settings that an image may provide, such as mirrors and CAs. Read at each pull.
     [`${CRI}.registry`, new Map([['config_path', '"/etc/containerd/certs.d"']])],
     [
       `${CRI}.cni`,
@@ -31,8 +31,8 @@ export function containerdConfig(cgroupDriver: unknown, profile: string | undefi
     ],
   ]);
   for (const [name, settings] of readSections(profile ?? '')) {
-    const below = sections.get(name) ?? new Map<string, string>();
-    sections.set(name, new Map([...below, ...settings]));
+    const defaults = sections.get(name) ?? new Map<string, string>();
+    sections.set(name, new Map([...defaults, ...settings]));
   }
   return { path: '/etc/containerd/config.toml', text: writeSections(sections) };
 }

@@ -4,8 +4,9 @@ import type { MachineFile } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
 
 /**
- * The way of pods out of the zone: by the address of their node, since nothing beyond the VPC knows theirs. Inside they
- * keep their own, which security groups and other pods go by. The VPC's resolver answers the VPC's addresses only.
+ * nftables rules that masquerade pod traffic leaving the VPC, because pod addresses are not routable outside it. Inside
+ * the VPC pods keep their own address, which security groups and other pods rely on. Queries to the VPC resolver are
+ * also masqueraded, because it responds only to VPC addresses.
  */
 export function egressRules({ cluster }: MachineConfig, { vpcCidrs }: NodeFacts): MachineFile {
   const resolvers = vpcCidrs.map((cidr) => addressInRange(cidr, 2));

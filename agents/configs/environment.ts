@@ -4,7 +4,7 @@ import type { MachineFile } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
 import { isHost } from '../../domain/hosts.ts';
 
-/** Variables of the image's units, from instance metadata. */
+/** Environment variables for the image's systemd units, from instance metadata. */
 export const nodeEnvironment = (config: MachineConfig, facts: NodeFacts): MachineFile =>
   environmentFile('/etc/zonewright/node.env', {
     ZW_INSTANCE_ID: facts.instanceId,
@@ -16,7 +16,7 @@ export const nodeEnvironment = (config: MachineConfig, facts: NodeFacts): Machin
     ZW_PROVIDER_ID: providerId(facts),
   });
 
-/** Variables of the image's units, from the plan. */
+/** Environment variables for the image's systemd units, from the machine config. */
 export const clusterEnvironment = ({ zone, environment, role, slot, cluster }: MachineConfig): MachineFile =>
   environmentFile('/etc/zonewright/cluster.env', {
     ZW_ZONE: zone,
@@ -35,15 +35,17 @@ export const clusterEnvironment = ({ zone, environment, role, slot, cluster }: M
     ZW_DISCOVERY_TOKEN: cluster.discovery.token,
   });
 
-/** How Kubernetes knows that a Node is this instance, and not one that had its name before. */
+/** The Node's provider id. It ties the Node to this instance, not to an earlier one with the same name. */
 export const providerId = ({ availabilityZone, instanceId }: NodeFacts): string =>
   `${isHost(instanceId) ? 'zonewright' : 'aws'}:///${availabilityZone}/${instanceId}`;
 
 function environmentFile(path: string, variables: Readonly<Record<string, string>>): MachineFile {
   const lines = Object.entries(variables).map(([name, value]) => {
-    // systemd would read quotes, backslashes and line ends as its own syntax.
+    // systemd would interpret quotes, backslashes and newlines.
     if (!/^[\w.,:/=@+-]*$/.test(value))
-      throw new Error(`Cannot write "${name}" to "${path}": value ${JSON.stringify(value)}`);
+      throw new Error(
+        `Cannot write "${name}" to "${path}": value ${JSON.stringify(value)} has unsupported characters`,
+      );
     return `${name}=${value}\n`;
   });
   return { path, text: lines.join('') };

@@ -18,32 +18,32 @@ import { signInFiles } from './sign-in.ts';
 import { sshdConfig } from './sshd.ts';
 import { kubeletConfig, kubeProxyConfig, networkConfig } from './worker.ts';
 
-/** Settings that the image's source brings for its surroundings, e.g. for machines that are containers. */
+/** Overrides that a source image provides for its platform, e.g. for machines that are containers. */
 const PROFILE = '/etc/zonewright/profile.d';
 
 export interface ConfigInput {
   readonly config: MachineConfig;
   readonly facts: NodeFacts;
   readonly profiles: readonly CertificateProfile[];
-  /** Text of a file of the machine, where there is one. */
+  /** Reads a file on the machine; undefined if it does not exist. */
   readonly read: (path: string) => string | undefined;
 }
 
-/** Everything that the units of a machine's role are configured with, but for keys and certificates. */
+/** Renders all config files for a machine's role, except keys and certificates. */
 export function configFiles(input: ConfigInput): readonly MachineFile[] {
   const { config, facts } = input;
-  const ofServers = { director: directorFiles, worker: workerFiles, border: () => [] }[config.role];
+  const roleFiles = { director: directorFiles, worker: workerFiles, border: () => [] }[config.role];
   return [
     nodeEnvironment(config, facts),
     clusterEnvironment(config),
     ...resolverFiles(config),
-    ...agentsOn(config.role, AGENTS).flatMap(([name]) => OF_AGENTS[name]?.(input) ?? []),
-    ...ofServers(input),
+    ...agentsOn(config.role, AGENTS).flatMap(([name]) => AGENT_FILES[name]?.(input) ?? []),
+    ...roleFiles(input),
   ];
 }
 
-/** What agents are configured with beside `machine.json`. */
-const OF_AGENTS: Readonly<Record<string, (input: ConfigInput) => readonly MachineFile[]>> = {
+/** The config files that each agent needs in addition to `machine.json`. */
+const AGENT_FILES: Readonly<Record<string, (input: ConfigInput) => readonly MachineFile[]>> = {
   alertmanager: ({ config, read }) => alertsFiles(config, read),
   'api-proxy': ({ config }) => [apiProxyConfig(config)],
   names: ({ config, facts }) => [namesConfig(config, facts)],
@@ -59,7 +59,7 @@ const OF_AGENTS: Readonly<Record<string, (input: ConfigInput) => readonly Machin
 };
 
 function directorFiles(input: ConfigInput): readonly MachineFile[] {
-  // Each director's controllers talk to the API server beside them.
+  // Each director's controllers use the API server on the same machine.
   const local = 'https://127.0.0.1:6443';
   return [
     clusterDnsService(input.config),

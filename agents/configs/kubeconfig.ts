@@ -2,9 +2,9 @@ import { stringify } from 'yaml';
 import type { CertificateProfile } from '../../domain/machines/certificates.ts';
 import type { MachineFile } from '../host/files.ts';
 
-const AUTHORITY = '/etc/kubernetes/pki/ca.crt';
+const CA_FILE = '/etc/kubernetes/pki/ca.crt';
 
-/** Names the certificate's files rather than holding them, so that a new certificate needs no new kubeconfig. */
+/** Refers to the certificate files instead of embedding them, so a renewal does not change the kubeconfig. */
 export function kubeconfig(
   path: string,
   server: string,
@@ -13,7 +13,7 @@ export function kubeconfig(
   const text = stringify({
     apiVersion: 'v1',
     kind: 'Config',
-    clusters: [{ name: 'zone', cluster: { server, 'certificate-authority': AUTHORITY } }],
+    clusters: [{ name: 'zone', cluster: { server, 'certificate-authority': CA_FILE } }],
     users: [{ name: 'machine', user: { 'client-certificate': `${pair}.crt`, 'client-key': `${pair}.key` } }],
     contexts: [{ name: 'zone', context: { cluster: 'zone', user: 'machine' } }],
     'current-context': 'zone',

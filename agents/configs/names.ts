@@ -7,7 +7,7 @@ import type { NodeFacts } from '../host/metadata.ts';
 import { discoveryAccess } from '../host/settings.ts';
 import { VPC_RESOLVER } from './resolvers.ts';
 
-/** CoreDNS of a border. */
+/** The CoreDNS config of a border. */
 export function namesConfig(config: MachineConfig, { privateIp }: Pick<NodeFacts, 'privateIp'>): MachineFile {
   const text = corefile({
     address: privateIp,
@@ -22,17 +22,17 @@ export function namesConfig(config: MachineConfig, { privateIp }: Pick<NodeFacts
 export interface NameServer {
   readonly address: string;
   readonly port: number;
-  /** Who is asked for the names of the world. */
+  /** The upstream resolver for names outside the zone. */
   readonly resolver: string;
   readonly access: DiscoveryAccess;
   readonly allow: readonly string[];
   readonly deny: readonly string[];
 }
 
-/** Who is refused asks the next server that it knows: machines have one, pods do not. */
+/** After REFUSED a client tries its next name server. Machines have one to fall back on; pods do not. */
 const REFUSE = ['template ANY ANY {', '  rcode REFUSED', '}'];
 
-/** The zone's names, and those of the world as far as the zone file lets pods have them: of two domains the longer counts. */
+/** Serves `zone.local` and forwards the other domains that the zone file allows. The most specific domain wins. */
 export function corefile({ address, port, resolver, access, allow, deny }: NameServer): string {
   const forward = [`forward . ${resolver}`, 'cache 30'];
   const names = [

@@ -1,20 +1,20 @@
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { MachineFile } from '../host/files.ts';
 
-/** The VPC's own resolver, in every VPC: https://docs.aws.amazon.com/vpc/latest/userguide/AmazonDNS-concepts.html */
+/** The resolver address in every VPC: https://docs.aws.amazon.com/vpc/latest/userguide/AmazonDNS-concepts.html */
 export const VPC_RESOLVER = '169.254.169.253';
-/** What is read of them: https://man7.org/linux/man-pages/man5/resolv.conf.5.html */
-const MOST_SERVERS = 3;
+/** Further name servers are ignored: https://man7.org/linux/man-pages/man5/resolv.conf.5.html */
+const MAX_NAME_SERVERS = 3;
 
-/** What the kubelet gives pods: without a domain to search, which would be asked for every name of the world first. */
+/** The resolv.conf that the kubelet gives pods. It has no search domain, which would add a query per external name. */
 export const PODS_RESOLVERS = '/etc/zonewright/resolv.conf';
 
 /**
- * Borders first, which know the zone's names; where none answers the VPC's resolver does after a second, so that no
- * boot needs them. A file of its own and no link to systemd-resolved's, whose server pods could not reach.
+ * Lists the borders first, because they serve `zone.local`. The VPC resolver is the fallback after a one-second timeout,
+ * so booting never depends on a border. Written as a regular file, because pods cannot reach systemd-resolved's stub.
  */
 export function resolverFiles({ cluster }: Pick<MachineConfig, 'cluster'>): readonly MachineFile[] {
-  const servers = [...cluster.borders.slice(0, MOST_SERVERS - 1), VPC_RESOLVER];
+  const servers = [...cluster.borders.slice(0, MAX_NAME_SERVERS - 1), VPC_RESOLVER];
   const text = [
     '# Written by the join.',
     ...servers.map((address) => `nameserver ${address}`),
@@ -23,7 +23,7 @@ export function resolverFiles({ cluster }: Pick<MachineConfig, 'cluster'>): read
   ].join('\n');
   return [
     { path: PODS_RESOLVERS, text },
-    // systemd-resolved asks for names below "local" only where they are searched for.
+    // systemd-resolved forwards queries under `.local` only for search domains.
     { path: '/etc/resolv.conf', text: `${text}search zone.local\n` },
   ];
 }

@@ -8,7 +8,7 @@ import {
 import { SESSION_COOKIE } from '../../domain/discovery/haproxy-sign-in.ts';
 import type { MachineFile } from '../host/files.ts';
 
-/** What signs people in; nothing in zones without it. */
+/** The config files of oauth2-proxy, which signs users in. Empty if the zone has no sign-in. */
 export function signInFiles(config: MachineConfig): readonly MachineFile[] {
   if (!isTold(config, SIGN_IN_SETTINGS)) return [];
   const settings = settingsIn(config, SIGN_IN_SETTINGS);
@@ -20,8 +20,8 @@ export function signInFiles(config: MachineConfig): readonly MachineFile[] {
 }
 
 /**
- * Settings of oauth2-proxy. Headers that say who asks from where are the router's business: it believes none of them, and hands
- * on what the router has set.
+ * Renders oauth2-proxy's config. The router is responsible for the forwarding headers: oauth2-proxy trusts none of them
+ * and passes on what the router has set.
  */
 export function signInConfig(
   { issuer, clientId, emailDomains, authority }: SignInSettings,
@@ -30,9 +30,9 @@ export function signInConfig(
   const lines: Readonly<Record<string, string | boolean | readonly string[]>> = {
     http_address: `unix://${place.proxy},mode=0660`,
     upstreams: [`unix://${place.router}`],
-    // Its own way for WebSocket knows no such socket; the one for everything else takes them, too.
+    // Its WebSocket proxy does not support Unix sockets. Its regular proxy handles WebSockets too.
     proxy_websockets: false,
-    // As long as the router waits for an answer, and as it speaks to services.
+    // Matches the router's response timeout and its connection handling toward services.
     upstream_timeout: '1h',
     disable_keep_alives: true,
     provider: 'oidc',
@@ -44,17 +44,17 @@ export function signInConfig(
     ...(authority === undefined ? {} : { provider_ca_files: [place.authority] }),
     email_domains: emailDomains,
     skip_provider_button: true,
-    // Of one host name: no other service, and nobody else below the domain, is sent it or can set it.
+    // A host-only cookie: other services and subdomains can neither receive nor set it.
     cookie_name: SESSION_COOKIE,
     cookie_secret_file: place.cookieSecret,
     cookie_samesite: 'lax',
     cookie_expire: '12h',
     session_cookie_minimal: true,
     pass_basic_auth: false,
-    // These paths are the service's own otherwise.
+    // The defaults would shadow paths of the service.
     ping_path: '/oauth2/ping',
     ready_path: '/oauth2/ready',
-    // The router has it.
+    // The router already logs requests.
     request_logging: false,
   };
   return Object.entries(lines)

@@ -6,8 +6,8 @@ import type { MachineFile } from '../host/files.ts';
 const PRINCIPALS = '/etc/zonewright/ssh-principals';
 
 /**
- * Whoever has a certificate of the zone comes in, and nobody else: no keys, no passwords. The certificate says what the person
- * may do; sshd writes its name into the journal.
+ * Accepts only certificates signed by the zone's SSH CA: no plain keys, no passwords. The certificate's principal sets
+ * the user's access level, and sshd logs the certificate's identity.
  */
 export function sshdConfig({ path }: Pick<CertificateProfile, 'path'>): readonly MachineFile[] {
   const text = `# Written by the join.
@@ -33,6 +33,6 @@ Subsystem sftp internal-sftp
   ];
 }
 
-/** Who may not do everything reaches the API server and gets no shell. */
+/** Users other than cluster-admin can only forward a port to the API server. They get no shell. */
 const ONLY_API = 'restrict,port-forwarding,permitopen="127.0.0.1:6443",command="/bin/false" ';
 const LIMITS: Readonly<Record<May, string>> = { 'cluster-admin': '', edit: ONLY_API, view: ONLY_API };

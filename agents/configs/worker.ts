@@ -7,7 +7,7 @@ import type { NodeFacts } from '../host/metadata.ts';
 import { providerId } from './environment.ts';
 import { PODS_RESOLVERS } from './resolvers.ts';
 
-/** A node takes work only once this taint, with which it registers, was taken off it. */
+/** A node registers with this taint. The join operation removes it once the node may run pods. */
 const JOINING_TAINT = { key: 'zonewright.dev/joining', effect: 'NoSchedule' };
 
 /** https://kubernetes.io/docs/reference/config-api/kubelet-config.v1beta1/ */
@@ -37,7 +37,7 @@ export function kubeletConfig(
     rotateCertificates: false,
     seccompDefault: true,
     serverTLSBootstrap: false,
-    // The kubelet's own begins at once, while routers still send here: zonewright-pods.service ends pods in its turn.
+    // The kubelet would stop pods at once, while routers still send them traffic. zonewright-pods.service does it later.
     shutdownGracePeriod: '0s',
     tlsCertFile: '/etc/kubernetes/pki/kubelet-server.crt',
     tlsPrivateKeyFile: '/etc/kubernetes/pki/kubelet-server.key',
@@ -75,11 +75,11 @@ export function kubeProxyConfig(
   return { path: '/etc/kubernetes/kube-proxy.yaml', text: stringify(merge(document, profile)) };
 }
 
-/** Pods of this node share a bridge; other nodes' pods are reached by the VPC's routes, without translation. */
+/** CNI config. Pods on this node share a bridge, and reach pods on other nodes through VPC routes without NAT. */
 export function networkConfig({ cluster }: MachineConfig): MachineFile {
   const subnet = cluster.nodePodCidr;
   if (subnet === undefined)
-    throw new Error('Cannot write the pod network: expected cluster.nodePodCidr of a worker');
+    throw new Error('Cannot write the pod network config: cluster.nodePodCidr is required on a worker node');
   const document = {
     cniVersion: '1.0.0',
     name: 'zone',
@@ -104,16 +104,16 @@ export function networkConfig({ cluster }: MachineConfig): MachineFile {
 
 type Tree = Readonly<Record<string, unknown>>;
 
-/** What the image's source says of its own surroundings wins, key by key. */
+/** Deep-merges the source image's profile over the document. */
 function merge(document: Tree, profile: string | undefined): Tree {
   return profile === undefined ? document : mergeTrees(document, (parse(profile) ?? {}) as Tree);
 }
 
-function mergeTrees(under: Tree, over: Tree): Tree {
-  const merged: Record<string, unknown> = { ...under };
-  for (const [key, value] of Object.entries(over)) {
-    const below = merged[key];
-    merged[key] = isTree(below) && isTree(value) ? mergeTrees(below, value) : value;
+function mergeTrees(base: Tree, overrides: Tree): Tree {
+  const merged: Record<string, unknown> = { ...base };
+  for (const [key, value] of Object.entries(overrides)) {
+    const baseValue = merged[key];
+    merged[key] = isTree(baseValue) && isTree(value) ? mergeTrees(baseValue, value) : value;
   }
   return merged;
 }

@@ -1,35 +1,35 @@
 import { MINUTE } from '../../domain/durations.ts';
 
-/** How soon it is asked again, then ever more seldom; in between an answer is looked for ten times. */
-const ASK_AGAIN_MS = 10_000;
-const SELDOM_MS = 10 * MINUTE;
+/** The first retry delay, which doubles up to a maximum. The response is polled ten times within each delay. */
+const MIN_RETRY_MS = 10_000;
+const MAX_RETRY_MS = 10 * MINUTE;
 
-/** What this machine has asked for and not got yet, by ids. */
+/** Tracks this machine's unanswered requests by id, and repeats them with exponential backoff. */
 export class Asked {
-  /** When it was asked for last, and how long an answer may take. */
-  readonly #all = new Map<string, { readonly at: number; readonly patienceMs: number }>();
+  /** When each request was last sent, and how long to wait before repeating it. */
+  readonly #requests = new Map<string, { readonly at: number; readonly retryMs: number }>();
 
   isDue(id: string, now: number): boolean {
-    const { at = 0, patienceMs = 0 } = this.#all.get(id) ?? {};
-    return at + patienceMs <= now;
+    const { at = 0, retryMs = 0 } = this.#requests.get(id) ?? {};
+    return at + retryMs <= now;
   }
 
-  /** Notes that it was asked for. */
+  /** Records that a request was sent. */
   note(id: string, now: number): void {
-    const before = this.#all.get(id)?.patienceMs;
-    const patienceMs = before === undefined ? ASK_AGAIN_MS : Math.min(2 * before, SELDOM_MS);
-    this.#all.set(id, { at: now, patienceMs });
-    if (before !== undefined) console.log(`${id} is not there yet: asking again`);
+    const before = this.#requests.get(id)?.retryMs;
+    const retryMs = before === undefined ? MIN_RETRY_MS : Math.min(2 * before, MAX_RETRY_MS);
+    this.#requests.set(id, { at: now, retryMs });
+    if (before !== undefined) console.log(`no response to request ${id} yet; sending it again`);
   }
 
   forget(id: string): void {
-    this.#all.delete(id);
+    this.#requests.delete(id);
   }
 
-  /** When to look for an answer again; `undefined` where none is waited for. */
+  /** When to poll for a response next; `undefined` if no request is pending. */
   nextLook(ids: readonly string[], now: number): number | undefined {
     if (ids.length === 0) return undefined;
-    const patience = ids.map((id) => this.#all.get(id)?.patienceMs ?? ASK_AGAIN_MS);
-    return now + Math.min(...patience) / 10;
+    const delays = ids.map((id) => this.#requests.get(id)?.retryMs ?? MIN_RETRY_MS);
+    return now + Math.min(...delays) / 10;
   }
 }

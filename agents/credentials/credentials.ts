@@ -29,21 +29,21 @@ export interface CredentialsOptions {
   readonly files: MachineFiles;
   readonly store: MachineStore;
   readonly pods: Pick<NodePods, 'all' | 'isKnown'>;
-  /** Domain of the zone. */
+  /** The zone's domain. */
   readonly domain: string;
   readonly host: Pick<MachineFacts, 'instanceId' | 'role' | 'privateIp'>;
-  /** Where members of the discovery etcd answer. */
+  /** Endpoints of the discovery etcd. */
   readonly endpoints: readonly string[];
 }
 
 /**
- * Credentials of the services that run on this node. Keys are made here and stay, also when certificates are renewed: each
- * file is replaced by itself, and whoever reads at that moment still reads a pair.
+ * Manages the certificates of the services on this node. Private keys are generated here and are kept on renewal, so a
+ * reader always sees a matching pair even though files are replaced one at a time.
  */
 export class ServiceCredentials {
   readonly #options: CredentialsOptions;
-  /** By the ids of profiles. */
-  readonly #asked = new Asked();
+  /** Certificate requests, by profile id. */
+  readonly #requests = new Asked();
   readonly #unused: Unused;
 
   constructor(options: CredentialsOptions) {
@@ -51,7 +51,7 @@ export class ServiceCredentials {
     this.#unused = new Unused(options.files, CREDENTIALS);
   }
 
-  /** Brings the files to what the pods of this node need; returns when to look again, if soon. */
+  /** Reconciles the files with what this node's pods need. Returns when to run again, if earlier than usual. */
   async round(now = Date.now()): Promise<number | undefined> {
     const { files, domain, host, pods } = this.#options;
     const wanted = wantedOf(pods.all(), CREDENTIALS_ANNOTATION, wantedSchema, ({ service, credentials }) =>
@@ -60,17 +60,17 @@ export class ServiceCredentials {
     const all = [...wanted.values()];
     const profiles = all.flatMap(({ service, credentials }) => serviceProfiles(host, service, credentials));
     const missing = await ensureKeys(files, domain, profiles);
-    const left = missing.length === 0 ? [] : await this.#obtain(missing, now);
+    const pending = missing.length === 0 ? [] : await this.#obtain(missing, now);
     noteEnds(files, 'credentials', profiles);
-    for (const one of all) this.#give(one);
+    for (const one of all) this.#writeMountedFiles(one);
     if (pods.isKnown) this.#unused.remove(new Set(wanted.keys()), now);
-    return this.#asked.nextLook(
-      left.map(({ profile }) => profile.id),
+    return this.#requests.nextLook(
+      pending.map(({ profile }) => profile.id),
       now,
     );
   }
 
-  /** Installs what was signed and asks for the rest; returns that. */
+  /** Installs the certificates that have been signed, and requests and returns the others. */
   async #obtain(missing: readonly Missing[], now: number): Promise<readonly Missing[]> {
     const { files, store, domain } = this.#options;
     const document = await readCertificates(store);
@@ -79,18 +79,18 @@ export class ServiceCredentials {
       const authority = authorityProfile(profile.authority, domain).path;
       files.write({ path: authority, text: document?.authorities[profile.authority] ?? '' });
       files.write({ path: `${profile.path}.crt`, text: document?.certificates[profile.id] ?? '' });
-      this.#asked.forget(profile.id);
-      console.log(`${profile.commonName} has a certificate: ${profile.id}`);
+      this.#requests.forget(profile.id);
+      console.log(`installed certificate ${profile.id} for ${profile.commonName}`);
     }
-    const left = missing.filter(({ profile }) => unanswered.includes(profile.id));
-    const due = left.filter(({ profile }) => this.#asked.isDue(profile.id, now));
+    const pending = missing.filter(({ profile }) => unanswered.includes(profile.id));
+    const due = pending.filter(({ profile }) => this.#requests.isDue(profile.id, now));
     await putRequests(store, due);
-    for (const { profile } of due) this.#asked.note(profile.id, now);
-    return left;
+    for (const { profile } of due) this.#requests.note(profile.id, now);
+    return pending;
   }
 
-  /** Shows containers what there is, once all of it is. */
-  #give({ service, credentials, users }: WantedCredentials): void {
+  /** Writes the files that containers mount, once all certificates are available. */
+  #writeMountedFiles({ service, credentials, users }: WantedCredentials): void {
     const { files, domain, host, endpoints } = this.#options;
     const pairs = serviceProfiles(host, service, credentials).map((profile) => ({
       ...profile,

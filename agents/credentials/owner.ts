@@ -1,12 +1,12 @@
 import { templatePath, UNIT_USER } from '../../domain/services/kubernetes/unit.ts';
 import type { MachineFiles } from '../host/files.ts';
 
-/** Whose the files are that a user of a service is given: a unit runs as its template says, by name or number. */
+/** The owner of a service's credential files. For a systemd unit this is the `User=` of its template, name or uid. */
 export function ownerOf(files: MachineFiles, service: string, user: number): string | number {
   if (user !== UNIT_USER) return user;
   const [, owner = 'root'] = /^User=(\S+)$/m.exec(files.read(templatePath(service)) ?? '') ?? [];
   if (/^\d+$/.test(owner)) return Number(owner);
-  // One that the machine does not have can run nothing, and keeps no other service from what it needs.
+  // Fall back to root for an unknown user. Its unit cannot start anyway, and an error would block other services.
   return files
     .read('/etc/passwd')
     ?.split('\n')

@@ -22,11 +22,11 @@ export interface SecretsOptions {
   readonly pods: Pick<NodePods, 'all' | 'isKnown'>;
 }
 
-/** Secrets of the services that run on this node. They lie in memory once they are opened: after a boot they are opened anew. */
+/** Manages the secrets of this node's services. Decrypted secrets stay in memory, so a reboot decrypts them again. */
 export class ServiceSecrets {
   readonly #options: SecretsOptions;
   readonly #sealed: SealedSecrets;
-  readonly #asked = new Asked();
+  readonly #requests = new Asked();
   readonly #unused: Unused;
 
   constructor(options: SecretsOptions) {
@@ -35,7 +35,7 @@ export class ServiceSecrets {
     this.#unused = new Unused(options.files, SECRETS);
   }
 
-  /** Brings the files to what the pods of this node need; returns when to look again, if soon. */
+  /** Reconciles the files with what this node's pods need. Returns when to run again, if earlier than usual. */
   async round(now = Date.now()): Promise<number | undefined> {
     const { files, pods } = this.#options;
     const wanted = wantedOf(pods.all(), SECRETS_ANNOTATION, wantedSecretsSchema, ({ service, secrets }) =>
@@ -44,15 +44,16 @@ export class ServiceSecrets {
     const missing = [...wanted].filter(([folder, { users }]) =>
       users.some((user) => files.list(userFolder(folder, user)).length === 0),
     );
-    const left = new Set<string>();
-    for (const [folder, one] of missing) if (!(await this.#give(folder, one))) left.add(one.service);
-    for (const service of left) await this.#ask(service, now);
+    const pending = new Set<string>();
+    for (const [folder, one] of missing)
+      if (!(await this.#writeMountedFiles(folder, one))) pending.add(one.service);
+    for (const service of pending) await this.#request(service, now);
     if (pods.isKnown) this.#unused.remove(new Set(wanted.keys()), now);
-    return this.#asked.nextLook([...left].map(secretsRequest), now);
+    return this.#requests.nextLook([...pending].map(secretsRequest), now);
   }
 
-  /** Shows containers what they need, once all of it is there; false until then. */
-  async #give(folder: string, { service, secrets, users }: WantedSecrets): Promise<boolean> {
+  /** Writes the files that containers mount. Returns false, and writes nothing, until all secrets are available. */
+  async #writeMountedFiles(folder: string, { service, secrets, users }: WantedSecrets): Promise<boolean> {
     const { files } = this.#options;
     const values = await this.#sealed.read(service);
     const found = secrets.map(({ name, version, mode }) => {
@@ -66,17 +67,17 @@ export class ServiceSecrets {
         userFolder(folder, user),
         all.map((file) => ({ ...file, owner: ownerOf(files, service, user) })),
       );
-    this.#asked.forget(secretsRequest(service));
+    this.#requests.forget(secretsRequest(service));
     console.log(
-      `${service} has its secrets: ${secrets.map(({ name, version }) => `${name} ${version}`).join(', ')}`,
+      `installed secrets for ${service}: ${secrets.map(({ name, version }) => `${name} ${version}`).join(', ')}`,
     );
     return true;
   }
 
-  async #ask(service: string, now: number): Promise<void> {
+  async #request(service: string, now: number): Promise<void> {
     const id = secretsRequest(service);
-    if (!this.#asked.isDue(id, now)) return;
+    if (!this.#requests.isDue(id, now)) return;
     await this.#sealed.ask(service);
-    this.#asked.note(id, now);
+    this.#requests.note(id, now);
   }
 }

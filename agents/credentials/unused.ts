@@ -1,10 +1,10 @@
 import { DAY } from '../../domain/durations.ts';
 import type { MachineFiles } from '../host/files.ts';
 
-/** A roll may go back after a day's soak, and nobody gives anything to the old instances by then: they find what they had. */
+/** A roll can be reverted after a day's soak. The old instances then need their files, which are not issued again. */
 const UNUSED_MS = 2 * DAY;
 
-/** Removes what services that left this node were given: folders `<root>/<service>/<digest>`. */
+/** Deletes the folders `<root>/<service>/<digest>` that no pod on this node has used for two days. */
 export class Unused {
   readonly #files: MachineFiles;
   readonly #root: string;
@@ -15,7 +15,7 @@ export class Unused {
     this.#root = root;
   }
 
-  /** @param used folders that pods of this node need */
+  /** @param used the folders that this node's pods need */
   remove(used: ReadonlySet<string>, now: number): void {
     for (const service of this.#files.list(this.#root))
       for (const digest of this.#files.list(`${this.#root}/${service}`)) {

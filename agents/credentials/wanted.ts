@@ -1,7 +1,7 @@
 import type { z } from 'zod';
 import type { Pod } from '../host/pods.ts';
 
-/** What pods say in an annotation that they need, each once; two versions of a service may run as different users. */
+/** Collects what pods request in an annotation, by folder. Merges `users`, which can differ between service versions. */
 export function wantedOf<S extends z.ZodType<{ readonly users: number[] }>>(
   pods: readonly Pod[],
   annotation: string,
@@ -11,7 +11,7 @@ export function wantedOf<S extends z.ZodType<{ readonly users: number[] }>>(
   const all = new Map<string, z.output<S>>();
   for (const { metadata } of pods) {
     const text = metadata.annotations[annotation];
-    const { data } = schema.safeParse(text === undefined ? undefined : jsonOf(text));
+    const { data } = schema.safeParse(text === undefined ? undefined : tryParseJson(text));
     if (data === undefined) continue;
     const folder = folderOf(data);
     const users = [...new Set([...(all.get(folder)?.users ?? []), ...data.users])];
@@ -20,7 +20,7 @@ export function wantedOf<S extends z.ZodType<{ readonly users: number[] }>>(
   return all;
 }
 
-function jsonOf(text: string): unknown {
+function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

@@ -1,9 +1,9 @@
 import { Etcd3 } from 'etcd3';
 import { readFileSync } from 'node:fs';
 
-/** How an agent reaches the discovery etcd: its certificate is its user. */
+/** Connection settings for the discovery etcd. The client certificate identifies the etcd user. */
 export interface DiscoveryAccess {
-  /** `https://<address>:2389`: where members may live, whether one does or not. */
+  /** `https://<address>:2389` for every director slot, occupied or not. */
   readonly endpoints: readonly string[];
   readonly caFile: string;
   readonly certFile: string;
@@ -14,11 +14,11 @@ const PROBE_MS = 3_000;
 const CALL_MS = 5_000;
 
 /**
- * A client of the first member that answers a read which needs a quorum; the caller closes it. Files are read anew,
- * so a new certificate needs no restart.
+ * Connects to the first member that completes a quorum read; the caller closes the client. Rereads the certificate
+ * files, so renewal needs no restart.
  *
  * @param key any key that the user may read
- * @throws {Error} when no member answers, or all refuse
+ * @throws {Error} if the read fails on every member
  */
 export async function openDiscovery(access: DiscoveryAccess, key: string): Promise<Etcd3> {
   const clients = access.endpoints.map((endpoint) => connect(access, endpoint));
@@ -39,7 +39,7 @@ export async function openDiscovery(access: DiscoveryAccess, key: string): Promi
       (each as Error).message.replace(/^4 DEADLINE_EXCEEDED.*/s, 'no answer in time'),
     );
     throw new Error(
-      `no member answers at ${access.endpoints.join(', ')}: ${[...new Set(reasons)].join('; ')}`,
+      `cannot read from any etcd member at ${access.endpoints.join(', ')}: ${[...new Set(reasons)].join('; ')}`,
     );
   } finally {
     for (const client of clients) if (client !== chosen) client.close();
@@ -56,9 +56,9 @@ function connect({ caFile, certFile, keyFile }: DiscoveryAccess, endpoint: strin
     },
     grpcOptions: {
       'grpc.enable_http_proxy': 0,
-      // Members' certificates bear this name beside their addresses; the client cannot check addresses.
+      // Member certificates include this name as well as their IP addresses, which the client cannot verify.
       'grpc.ssl_target_name_override': 'localhost',
-      // A member whose machine is gone says nothing: it is noticed by this. etcd takes offence at less than 5 s.
+      // Keepalives detect a member whose machine has vanished. etcd rejects intervals below 5 s.
       'grpc.keepalive_time_ms': 10_000,
       'grpc.keepalive_timeout_ms': 3_000,
       'grpc.keepalive_permit_without_calls': 1,

@@ -6,42 +6,42 @@ import type { DiscoveryAccess } from './client.ts';
 
 const TIMEOUT_MS = 2_000;
 
-/** The zone's directors: members of its discovery etcd, each known by the certificate that the zone signed for it. */
+/** Finds the zone's directors: lists the discovery etcd's members and reads each instance id from its certificate. */
 export class Directors {
   readonly #access: DiscoveryAccess;
-  /** By the id of the member: a machine that takes a slot is another. */
+  /** By member id, which changes when a new machine takes over a slot. */
   #known: ReadonlyMap<string, NamedMachine> = new Map();
-  #isLooking = false;
+  #isRefreshing = false;
 
   constructor(access: DiscoveryAccess) {
     this.#access = access;
   }
 
-  /** As last seen; has them looked at anew, for which nobody waits: one may be silent. */
+  /** Returns the last known list and refreshes it in the background, because a director may be unresponsive. */
   list(client: Etcd3): readonly NamedMachine[] {
-    if (!this.#isLooking) {
-      this.#isLooking = true;
-      void this.#look(client)
+    if (!this.#isRefreshing) {
+      this.#isRefreshing = true;
+      void this.#refresh(client)
         .catch(() => {})
-        .finally(() => (this.#isLooking = false));
+        .finally(() => (this.#isRefreshing = false));
     }
     return [...this.#known.values()];
   }
 
-  async #look(client: Etcd3): Promise<void> {
+  async #refresh(client: Etcd3): Promise<void> {
     const { members } = await client.cluster.memberList({});
     const found = await Promise.all(
       members.map(async ({ ID, name, clientURLs: [url] }) => {
-        // A member that never ran has no address yet.
+        // A member that has never started has no client URL yet.
         if (url === undefined) return undefined;
-        const one = this.#known.get(ID) ?? (await this.#ask(name, url).catch(() => undefined));
+        const one = this.#known.get(ID) ?? (await this.#identify(name, url).catch(() => undefined));
         return one && ([ID, one] as const);
       }),
     );
     this.#known = new Map(found.filter((one) => one !== undefined));
   }
 
-  #ask(name: string, url: string): Promise<NamedMachine> {
+  #identify(name: string, url: string): Promise<NamedMachine> {
     const { hostname: host, port } = new URL(url);
     const { caFile, certFile, keyFile } = this.#access;
     const [ca, cert, key] = [caFile, certFile, keyFile].map((file) => readFileSync(file));
@@ -50,11 +50,11 @@ export class Directors {
         const [, instanceId] =
           /\bDNS:(i-[0-9a-f]+)\./.exec(socket.getPeerCertificate().subjectaltname ?? '') ?? [];
         socket.destroy();
-        if (instanceId === undefined) reject(new Error(`the certificate of ${name} names no instance`));
+        if (instanceId === undefined) reject(new Error(`the certificate of ${name} contains no instance id`));
         else resolve({ name, instanceId, privateIp: host });
       });
       socket.on('error', reject);
-      socket.on('timeout', () => socket.destroy(new Error(`${name} does not answer`)));
+      socket.on('timeout', () => socket.destroy(new Error(`${name} did not respond`)));
     });
   }
 }

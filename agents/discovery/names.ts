@@ -11,17 +11,19 @@ export interface NamedThings extends Pick<Projection, 'members' | 'definitions'>
   readonly directors: readonly NamedMachine[];
 }
 
-/** Makes the names of the zone those of its machines and services: whatever else is found there goes. */
+/** Syncs the zone's internal DNS records in etcd with its machines and services, and deletes all other records. */
 export async function writeNames(
   client: Etcd3,
   stored: readonly Entry[],
-  things: NamedThings,
+  sources: NamedThings,
 ): Promise<void> {
-  const there = new Map(stored.map(({ key, value }) => [key, value]));
-  const wanted = nameRecords(machinesOf(things), things.services, things.definitions);
+  const existing = new Map(stored.map(({ key, value }) => [key, value]));
+  const wanted = nameRecords(machinesOf(sources), sources.services, sources.definitions);
   const changes = [
-    ...[...there.keys()].filter((key) => !wanted.has(key)).map(remove),
-    ...[...wanted].filter(([key, value]) => there.get(key) !== value).map(([key, value]) => put(key, value)),
+    ...[...existing.keys()].filter((key) => !wanted.has(key)).map(remove),
+    ...[...wanted]
+      .filter(([key, value]) => existing.get(key) !== value)
+      .map(([key, value]) => put(key, value)),
   ];
   await doAll(client, changes);
 }

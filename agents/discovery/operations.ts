@@ -1,4 +1,4 @@
-/** Operations of a transaction. */
+/** Builds and commits the operations of etcd transactions. */
 import type { Etcd3, IRequestOp } from 'etcd3';
 
 export const put = (key: string, value: string): IRequestOp => ({
@@ -6,21 +6,21 @@ export const put = (key: string, value: string): IRequestOp => ({
 });
 export const remove = (key: string): IRequestOp => ({ request_delete_range: { key: Buffer.from(key) } });
 
-/** What etcd takes in one transaction is 128 operations. */
-const AT_ONCE = 100;
+/** etcd allows at most 128 operations in a transaction. */
+const BATCH_SIZE = 100;
 
 /**
- * Does all of these in their order, at once where there are not hundreds of them.
+ * Commits the operations in order, in a single transaction if they fit.
  *
- * @param beside done again with each part
+ * @param trailer operations to append to every transaction
  */
 export async function doAll(
   client: Etcd3,
   operations: readonly IRequestOp[],
-  beside: readonly IRequestOp[] = [],
+  trailer: readonly IRequestOp[] = [],
 ): Promise<void> {
-  for (let at = 0; at < operations.length; at += AT_ONCE) {
-    const success = [...operations.slice(at, at + AT_ONCE), ...beside];
+  for (let at = 0; at < operations.length; at += BATCH_SIZE) {
+    const success = [...operations.slice(at, at + BATCH_SIZE), ...trailer];
     await client.kv.txn({ compare: [], failure: [], success });
   }
 }

@@ -24,30 +24,30 @@ import { Bell, makeRounds } from './rounds.ts';
 import { keepSessions, watchPrefixes } from './session.ts';
 import { readBelow } from './snapshot.ts';
 
-const READ = [MEMBERS, BORDERS, DEFINITIONS, NODES] as const;
-const WRITTEN = [SERVICES, '/projector/', NAMES] as const;
-const EVERY_MS = 5_000;
+const INPUT_PREFIXES = [MEMBERS, BORDERS, DEFINITIONS, NODES] as const;
+const OUTPUT_PREFIXES = [SERVICES, '/projector/', NAMES] as const;
+const INTERVAL_MS = 5_000;
 
 export interface ProjectorOptions {
   readonly access: DiscoveryAccess;
   readonly signal: AbortSignal;
 }
 
-/** Keeps `/services/` what nodes announce, as far as they may, and names what that and the zone's machines are, until told to stop. */
+/** Until aborted, projects the nodes' authorized registrations into `/services/` and updates internal DNS records. */
 export async function runProjector({ access, signal }: ProjectorOptions): Promise<void> {
-  const seen = { silence: new Silence(), directors: new Directors(access) };
+  const state = { silence: new AbsentNodes(), directors: new Directors(access) };
   const open = () => openDiscovery(access, PROBLEMS_KEY);
   await keepSessions({ name: 'projector', open, signal }, async (session) => {
-    const bell = new Bell();
-    await watchPrefixes(session, READ, bell.ring);
-    await makeRounds({ bell, signal: session.signal, everyMs: EVERY_MS }, () =>
-      projectOnce(session.client, seen),
+    const trigger = new Bell();
+    await watchPrefixes(session, INPUT_PREFIXES, trigger.ring);
+    await makeRounds({ bell: trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
+      projectOnce(session.client, state),
     );
   });
 }
 
-/** Since when nodes are silent, as far as this process saw it. */
-class Silence {
+/** Tracks since when each node's agent has been absent, as observed by this process. */
+class AbsentNodes {
   readonly since = new Map<string, number>();
 
   note({ members, live }: Projection, now: number): void {
@@ -58,23 +58,23 @@ class Silence {
   }
 }
 
-/** Writes what differs, a transaction for each service; returns when to look again. */
+/** Writes all changes, with one transaction per service. Returns when to run again. */
 async function projectOnce(
   client: Etcd3,
-  { silence, directors }: { readonly silence: Silence; readonly directors: Directors },
+  { silence, directors }: { readonly silence: AbsentNodes; readonly directors: Directors },
 ): Promise<number | undefined> {
   const now = Date.now();
-  const { below } = await readBelow(client, [...READ, ...WRITTEN]);
+  const { below } = await readBelow(client, [...INPUT_PREFIXES, ...OUTPUT_PREFIXES]);
   const at = (prefix: string) => below.get(prefix) ?? [];
   const stored = at(SERVICES);
   const { services: current, problems } = readServices(stored);
   const projection = project(at(NODES), at(MEMBERS), at(DEFINITIONS), current);
   silence.note(projection, now);
   const settled = settle({ ...projection, current, silentSince: silence.since, now });
-  for (const name of namesIn(stored, settled.services))
+  for (const name of serviceNames(stored, settled.services))
     await writeService(client, name, stored, settled.services.get(name));
   await writeFindings(client, at('/projector/'), settled, current, [...projection.problems, ...problems]);
-  // Last: routers wait for nobody's name.
+  // DNS records come last, so that they never delay the routers.
   await writeNames(client, at(NAMES), {
     ...projection,
     services: settled.services,
@@ -84,13 +84,13 @@ async function projectOnce(
   return settled.lookAt;
 }
 
-/** All services that are or shall be there, a part of whose keys cannot be read included. */
-const namesIn = (stored: readonly Entry[], services: ServiceViews): ReadonlySet<string> =>
+/** Names of all stored and all desired services, including those with unreadable keys. */
+const serviceNames = (stored: readonly Entry[], services: ServiceViews): ReadonlySet<string> =>
   new Set([...stored.map(({ key }) => key.slice(SERVICES.length).split('/')[0] ?? ''), ...services.keys()]);
 
 /**
- * A reader sees all of a change or nothing; of hundreds of instances it sees those that come before others go. The scheme
- * is written with each, and bears its revision.
+ * Writes a service's changes atomically. With hundreds of instances it takes several transactions, and additions precede
+ * removals. Every transaction rewrites the scheme key, so that key's revision is the service's revision.
  */
 async function writeService(
   client: Etcd3,
@@ -99,25 +99,25 @@ async function writeService(
   view: ServiceView | undefined,
 ): Promise<void> {
   const prefix = servicePrefix(name);
-  const there = new Map(
+  const existing = new Map(
     stored.filter(({ key }) => key.startsWith(prefix)).map(({ key, value }) => [key, value]),
   );
   const keys = view === undefined ? new Map<string, string>() : serviceKeys(name, view);
-  const gone = [...there.keys()].filter((key) => !keys.has(key));
-  const changed = [...keys].filter(([key, value]) => there.get(key) !== value);
+  const gone = [...existing.keys()].filter((key) => !keys.has(key));
+  const changed = [...keys].filter(([key, value]) => existing.get(key) !== value);
   if (gone.length === 0 && changed.length === 0) return;
   const scheme = `${prefix}scheme`;
-  // A key is written once in a transaction.
-  const come = changed.filter(([key]) => key !== scheme).map(([key, value]) => put(key, value));
-  const beside = [
+  // etcd rejects a transaction that writes the same key twice.
+  const puts = changed.filter(([key]) => key !== scheme).map(([key, value]) => put(key, value));
+  const trailer = [
     ...(view === undefined ? [] : [put(scheme, view.scheme)]),
     put(CHANGED_KEY, JSON.stringify({ service: name })),
   ];
-  const all = [...come, ...gone.map(remove)];
-  await (all.length === 0 ? doAll(client, beside) : doAll(client, all, beside));
+  const all = [...puts, ...gone.map(remove)];
+  await (all.length === 0 ? doAll(client, trailer) : doAll(client, all, trailer));
 }
 
-/** What was skipped and what is frozen, for people and checks. */
+/** Publishes skipped registrations and frozen services, for operators and health checks. */
 async function writeFindings(
   client: Etcd3,
   stored: readonly Entry[],
@@ -125,17 +125,17 @@ async function writeFindings(
   current: ServiceViews,
   problems: readonly Problem[],
 ): Promise<void> {
-  const there = new Map(stored.map(({ key, value }) => [key, value]));
+  const existing = new Map(stored.map(({ key, value }) => [key, value]));
   const found = JSON.stringify(problems.slice(0, 100));
-  const thawed = [...there.keys()].filter(
+  const thawed = [...existing.keys()].filter(
     (key) => key.startsWith(FROZEN) && !frozen.has(key.slice(FROZEN.length)),
   );
   const since = new Date().toISOString();
   const changes = [
-    ...(there.get(PROBLEMS_KEY) === found ? [] : [put(PROBLEMS_KEY, found)]),
+    ...(existing.get(PROBLEMS_KEY) === found ? [] : [put(PROBLEMS_KEY, found)]),
     ...thawed.map(remove),
     ...[...frozen]
-      .filter((name) => !there.has(frozenKey(name)))
+      .filter((name) => !existing.has(frozenKey(name)))
       .map((name) => {
         const hosts = Object.keys(current.get(name)?.hosts ?? {}).length;
         return put(frozenKey(name), JSON.stringify({ since, hosts }));

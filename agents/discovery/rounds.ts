@@ -1,16 +1,16 @@
-/** Wakes a loop: any number of calls while it works make it work once more. */
+/** Wakes a reconcile loop. Any number of calls during a run cause exactly one more run. */
 export class Bell {
-  #rung = false;
+  #isTriggered = false;
   #wake = () => {};
 
   readonly ring = (): void => {
-    this.#rung = true;
+    this.#isTriggered = true;
     this.#wake();
   };
 
-  /** Until it is rung, or was since the last time, or `ms` have passed. */
+  /** Waits until triggered or for `ms`. Returns at once if it was triggered since the last wait. */
   async wait(ms: number): Promise<void> {
-    if (!this.#rung) {
+    if (!this.#isTriggered) {
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, ms);
         this.#wake = () => {
@@ -19,21 +19,21 @@ export class Bell {
         };
       });
     }
-    this.#rung = false;
+    this.#isTriggered = false;
   }
 }
 
 export interface Rounds {
   readonly bell: Bell;
   readonly signal: AbortSignal;
-  /** A round is made after this time though nothing was heard, so that what was missed is found, milliseconds. */
+  /** Resync interval: the loop runs at least this often, to catch missed events. */
   readonly everyMs: number;
 }
 
 /**
- * Makes rounds until the signal is aborted, and then throws its reason.
+ * Calls `round` repeatedly until the signal is aborted, then throws the abort reason.
  *
- * @param round may say when the next is due, milliseconds since the epoch
+ * @param round may return when the next run is due, in milliseconds since the epoch
  */
 export async function makeRounds(
   { bell, signal, everyMs }: Rounds,
@@ -43,7 +43,7 @@ export async function makeRounds(
   for (;;) {
     signal.throwIfAborted();
     const due = await round();
-    const left = due === undefined ? everyMs : Math.max(0, due - Date.now());
-    await bell.wait(Math.min(everyMs, left));
+    const delayMs = due === undefined ? everyMs : Math.max(0, due - Date.now());
+    await bell.wait(Math.min(everyMs, delayMs));
   }
 }

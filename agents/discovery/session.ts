@@ -1,55 +1,55 @@
 import type { Etcd3, Lease } from 'etcd3';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** One connection to one member, from which nothing is expected to survive its first failure. */
+/** A connection to one etcd member. The first failure ends the session, with all its leases and watches. */
 export interface Session {
   readonly client: Etcd3;
-  /** Aborted when the connection, lease or watch is lost; its reason says why. */
+  /** Aborted, with the cause as its reason, when the connection, a lease or a watch is lost. */
   readonly signal: AbortSignal;
-  /** Ends the session, so that another begins. */
+  /** Ends the session, so that a new one starts. */
   readonly fail: (reason: string, cause?: unknown) => void;
 }
 
 export interface SessionOptions {
-  /** For the journal. */
+  /** Prefix for log messages. */
   readonly name: string;
   readonly open: () => Promise<Etcd3>;
   readonly signal: AbortSignal;
-  /** Milliseconds between a session and the next, the first time; doubled up to ten times that. */
+  /** Initial delay between sessions. It doubles after each short session, up to ten times this value. */
   readonly pauseMs?: number;
 }
 
-/** Runs sessions one after another until told to stop. Whatever fails in one is said, and the next begins. */
+/** Runs sessions one after another until aborted. A failure is logged and starts a new session. */
 export async function keepSessions(
   { name, open, signal, pauseMs = 200 }: SessionOptions,
   run: (session: Session) => Promise<void>,
 ): Promise<void> {
   let pause = pauseMs;
-  let said = '';
+  let lastLogged = '';
   while (!signal.aborted) {
-    const began = Date.now();
+    const startedAt = Date.now();
     try {
-      await oneSession(await open(), signal, run);
+      await runSession(await open(), signal, run);
     } catch (error) {
       if (signal.aborted) return;
-      const why = (error as Error).message;
-      // An outage is said once, not at every attempt.
-      if (why !== said) console.error(`${name}: ${why}`);
-      said = why;
+      const message = (error as Error).message;
+      // Log an outage once, not on every attempt.
+      if (message !== lastLogged) console.error(`${name}: ${message}`);
+      lastLogged = message;
     }
-    pause = Date.now() - began > 10_000 ? pauseMs : Math.min(pause * 2, pauseMs * 10);
+    pause = Date.now() - startedAt > 10_000 ? pauseMs : Math.min(pause * 2, pauseMs * 10);
     await sleep(pause, undefined, { signal }).catch(() => {});
   }
 }
 
-async function oneSession(
+async function runSession(
   client: Etcd3,
   outer: AbortSignal,
   run: (session: Session) => Promise<void>,
 ): Promise<void> {
   const ending = new AbortController();
   const fail = (reason: string, cause?: unknown) => ending.abort(new Error(reason, { cause }));
-  const stop = () => ending.abort(new Error('told to stop'));
+  const stop = () => ending.abort(new Error('the agent is shutting down'));
   outer.addEventListener('abort', stop, { once: true });
   try {
     await run({ client, signal: ending.signal, fail });
@@ -60,7 +60,7 @@ async function oneSession(
   }
 }
 
-/** Calls `onChange` whenever something below one of the prefixes changes, and once the watch stands. */
+/** Calls `onChange` once the watches are established, and after every change under one of the prefixes. */
 export async function watchPrefixes(
   { client, fail, signal }: Session,
   prefixes: readonly string[],
@@ -70,7 +70,7 @@ export async function watchPrefixes(
     prefixes.map(async (prefix) => {
       const watcher = await client.watch().prefix(prefix).create();
       watcher.on('data', onChange);
-      watcher.on('disconnected', () => fail(`watch of ${prefix} is lost`));
+      watcher.on('disconnected', () => fail(`watch of ${prefix} was disconnected`));
       watcher.on('error', (error) => fail(`watch of ${prefix} failed: ${error.message}`, error));
       signal.addEventListener('abort', () => void watcher.cancel().catch(() => {}), { once: true });
     }),
@@ -78,13 +78,13 @@ export async function watchPrefixes(
   onChange();
 }
 
-/** A lease that is kept; the session ends with it. */
+/** Grants a lease and keeps it alive. Losing the lease ends the session. */
 export async function holdLease({ client, fail, signal }: Session, seconds: number): Promise<Lease> {
   const lease = client.lease(seconds);
   await lease.grant();
-  lease.on('lost', (error) => fail('the lease is lost', error));
-  lease.on('keepaliveFailed', () => fail('the lease cannot be kept'));
-  // Keys outlive the session by the time that is left of the lease: the next session takes them over.
+  lease.on('lost', (error) => fail('the etcd lease was lost', error));
+  lease.on('keepaliveFailed', () => fail('cannot renew the etcd lease'));
+  // The lease is not revoked. Its keys remain for the rest of its TTL, and the next session takes them over.
   signal.addEventListener('abort', () => lease.release(), { once: true });
   return lease;
 }

@@ -3,13 +3,13 @@ import { endOf } from '../../domain/discovery/keys.ts';
 import type { Entry } from '../../domain/discovery/values.ts';
 
 export interface Snapshot {
-  /** Revision of the store at which all of it was read. */
+  /** The etcd revision of the read. */
   readonly revision: number;
-  /** What lies below each prefix, in the order of keys. */
+  /** The entries under each prefix, sorted by key. */
   readonly below: ReadonlyMap<string, readonly Entry[]>;
 }
 
-/** Reads everything below some prefixes at one revision. */
+/** Reads all keys under several prefixes at a single revision. */
 export async function readBelow(client: Etcd3, prefixes: readonly string[]): Promise<Snapshot> {
   const { header, responses } = await client.kv.txn({
     compare: [],

@@ -1,4 +1,4 @@
-/** How certificates come to a machine: its keys are made here and stay, its requests lie in its own prefix of the zone store. */
+/** Obtains a machine's certificates. Keys never leave the machine; CSRs go to its own prefix of the zone store. */
 import { X509Certificate } from 'node:crypto';
 import { machineCertificatesSchema, type MachineCertificates } from '../../domain/machine-config.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
@@ -9,13 +9,13 @@ import { certificateFits, ensureKey, renewalOf, signingRequest } from './key-pai
 import type { MachineStore } from './store.ts';
 import { readStored } from '../../domain/store/formats.ts';
 
-/** A certificate that the machine lacks, and the key it shall be of. */
+/** A certificate that the machine needs, with its private key. */
 export interface Missing {
   readonly profile: CertificateProfile;
   readonly keyPem: string;
 }
 
-/** Makes the keys that are not there, and says which certificates are missing, of another key, or nearly expired. */
+/** Generates missing keys. Returns the certificates that are missing, do not match their key, or are due for renewal. */
 export async function ensureKeys(
   files: MachineFiles,
   domain: string,
@@ -38,7 +38,7 @@ export async function putRequests(store: MachineStore, missing: readonly Missing
   }
 }
 
-/** Ids of those that the document has no fitting certificate for: it may answer an earlier request. */
+/** Ids of the profiles that the document has no valid certificate for. It may be the response to an older request. */
 export function stillMissing(
   document: MachineCertificates | undefined,
   missing: readonly Missing[],
@@ -63,13 +63,13 @@ export async function readCertificates(store: MachineStore): Promise<MachineCert
 }
 
 /**
- * Tells whoever monitors the machine from when on certificates are late: one that is not renewed is noticed before it ends.
+ * Writes a metric with the time at which each certificate's renewal is overdue, so that an alert fires before expiry.
  *
- * @param whose the agent that keeps them
+ * @param agent the agent that manages these certificates
  */
 export function noteEnds(
   files: MachineFiles,
-  whose: string,
+  agent: string,
   profiles: readonly Pick<CertificateProfile, 'id' | 'path' | 'neededUntil'>[],
 ): void {
   const lines = profiles.flatMap(({ id, path, neededUntil }) => {
@@ -78,5 +78,5 @@ export function noteEnds(
     const late = lateAt(renewalOf(pem), Date.parse(new X509Certificate(pem).validTo));
     return `${CERTIFICATE_LATE}{certificate="${id}"} ${late / 1_000}\n`;
   });
-  files.write({ path: `${LEFT_METRICS}/${whose}.prom`, text: lines.join('') });
+  files.write({ path: `${LEFT_METRICS}/${agent}.prom`, text: lines.join('') });
 }

@@ -18,11 +18,11 @@ export interface MachineFile {
   readonly text: string;
   /** Default 0644. */
   readonly mode?: number;
-  /** Name of a user of the machine, or the number of one that only containers have; default root. */
+  /** A user name on the machine, or the uid of a user that exists only in containers. Default root. */
   readonly owner?: string | number;
 }
 
-/** The machine's files; `root` is `/` but for tests. Written whole or not at all, so that a power cut harms none. */
+/** Accesses the machine's files; `root` is `/` except in tests. Writes are atomic, so they survive a power cut. */
 export class MachineFiles {
   readonly #root: string;
 
@@ -60,26 +60,26 @@ export class MachineFiles {
     return true;
   }
 
-  /** Writes files of one folder by their paths in it; a folder that was not there appears with all of them at once. */
+  /** Writes files relative to a folder. A new folder appears atomically with all of its files. */
   writeTogether(folder: string, files: readonly MachineFile[]): void {
-    const isThere = existsSync(this.at(folder));
-    const into = isThere ? folder : `${folder}.partial`;
-    if (!isThere) this.remove(into);
+    const exists = existsSync(this.at(folder));
+    const into = exists ? folder : `${folder}.partial`;
+    if (!exists) this.remove(into);
     for (const file of files) this.write({ ...file, path: `${into}/${file.path}` });
-    if (!isThere) renameSync(this.at(into), this.at(folder));
+    if (!exists) renameSync(this.at(into), this.at(folder));
   }
 
-  /** Names in a folder; none where there is none. */
+  /** Lists a folder's entries; empty if the folder does not exist. */
   list(folder: string): readonly string[] {
     return existsSync(this.at(folder)) ? readdirSync(this.at(folder)) : [];
   }
 
-  /** Removes a folder with everything in it; succeeds where there is none. */
+  /** Removes a folder recursively. Succeeds if it does not exist. */
   remove(folder: string): void {
     rmSync(this.at(folder), { recursive: true, force: true });
   }
 
-  /** A folder and everything in it becomes a user's. */
+  /** Changes the owner of a folder recursively. */
   giveTo(path: string, owner: string): void {
     const { uid, gid } = this.#user(owner);
     const folder = this.at(path);
@@ -87,7 +87,7 @@ export class MachineFiles {
       chownSync(join(folder, name), uid, gid);
   }
 
-  /** For what is no plain file, such as a file of /proc. */
+  /** Writes without the atomic rename, for special files such as those in /proc. */
   writeInPlace(path: string, text: string): void {
     writeFileSync(this.at(path), text);
   }

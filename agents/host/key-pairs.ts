@@ -11,7 +11,7 @@ const toBeSigned = forge.pki as unknown as {
 /** RSA, since that is what node-forge signs. */
 const KEY_BITS = 2048;
 
-/** A new private key, as PEM. */
+/** Generates a private key as PEM. */
 export async function generateKey(): Promise<string> {
   const { privateKey } = await promisify(generateKeyPair)('rsa', {
     modulusLength: KEY_BITS,
@@ -21,12 +21,12 @@ export async function generateKey(): Promise<string> {
   return privateKey;
 }
 
-/** The key at `<path>.key`, made there first where there is none. It never leaves the machine. */
+/** Returns the key at `<path>.key`, generating it if it does not exist. The key never leaves the machine. */
 export async function ensureKey(files: MachineFiles, path: string, owner: string): Promise<string> {
-  const there = files.read(`${path}.key`);
-  if (there !== undefined) {
-    files.write({ path: `${path}.key`, text: there, mode: 0o600, owner });
-    return there;
+  const existing = files.read(`${path}.key`);
+  if (existing !== undefined) {
+    files.write({ path: `${path}.key`, text: existing, mode: 0o600, owner });
+    return existing;
   }
   if (files.read(`${path}.crt`) !== undefined) {
     throw new Error(`Cannot use "${path}": its certificate exists, its key does not`);
@@ -40,8 +40,8 @@ export const publicHalf = (keyPem: string): string =>
   createPublicKey(keyPem).export({ type: 'spki', format: 'pem' }).toString();
 
 /**
- * A PKCS #10 request, signed by Node's crypto: the key is never parsed by JavaScript. What it says besides the key is for
- * people: the signer takes nothing else from it.
+ * Creates a PKCS #10 request. Node's crypto signs it, so the private key is never parsed by JavaScript. The subject is
+ * informational: the CA uses only the public key.
  */
 export function signingRequest(keyPem: string, profileId: string): string {
   const request = forge.pki.createCertificationRequest();
@@ -53,14 +53,14 @@ export function signingRequest(keyPem: string, profileId: string): string {
   return forge.pki.certificationRequestToPem(request).replaceAll('\r\n', '\n');
 }
 
-/** When a certificate is to be renewed: after two thirds of its life. */
+/** When a certificate is due for renewal: after two thirds of its lifetime. */
 export function renewalOf(certificatePem: string): number {
   const { validFrom, validTo } = new X509Certificate(certificatePem);
   const [from, to] = [Date.parse(validFrom), Date.parse(validTo)];
   return to - (to - from) / 3;
 }
 
-/** True when the certificate is of this key and authority, and has more than a third of its life ahead. */
+/** True if the certificate matches the key, is signed by the CA, and is not yet due for renewal. */
 export function certificateFits(
   certificatePem: string | undefined,
   keyPem: string,

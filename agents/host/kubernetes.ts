@@ -13,13 +13,13 @@ const kubeconfigSchema = z.object({
     .min(1),
 });
 
-const ANSWER_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 /** The API server sends a bookmark at least every minute. */
-const SILENCE_MS = 90_000;
+const WATCH_IDLE_TIMEOUT_MS = 90_000;
 
-/** Patches of many pods wait for one another rather than for a handshake each. */
-const MOST_CONNECTIONS = 4;
-/** The API server closes a connection that is idle for longer. */
+/** Patches of many pods queue for a pooled connection instead of each doing a TLS handshake. */
+const MAX_CONNECTIONS = 4;
+/** The API server closes connections that are idle for longer. */
 const IDLE_MS = 10_000;
 
 type Credentials = Readonly<Record<'ca' | 'cert' | 'key', string>>;
@@ -28,11 +28,11 @@ interface Request {
   readonly signal: AbortSignal;
   readonly timeout: number;
   readonly body?: string;
-  /** It has a connection of its own. */
+  /** A long-running request, which gets its own connection. */
   readonly isLasting?: true;
 }
 
-/** The API server's own refusal. */
+/** An error response from the API server. */
 export class ApiRefusal extends Error {
   override readonly name = 'ApiRefusal';
   readonly status: number;
@@ -44,54 +44,54 @@ export class ApiRefusal extends Error {
 }
 
 /**
- * The little of the API that an agent of a node needs, by the kubelet's own kubeconfig. The client library would take
+ * A minimal Kubernetes client for node agents that uses the kubelet's kubeconfig. The official client library would use
  * more memory than the rest of the agent.
  */
 export class KubernetesApi {
   readonly #kubeconfig: string;
-  #kept: { readonly agent: Agent; readonly as: string } | undefined;
+  #pool: { readonly agent: Agent; readonly identity: string } | undefined;
 
   constructor(kubeconfig: string) {
     this.#kubeconfig = kubeconfig;
   }
 
   async get(path: string, signal: AbortSignal): Promise<unknown> {
-    return JSON.parse(await textOf(await this.#send('GET', path, { signal, timeout: ANSWER_MS })));
+    return JSON.parse(await textOf(await this.#send('GET', path, { signal, timeout: REQUEST_TIMEOUT_MS })));
   }
 
   /** A strategic merge patch: lists of conditions are merged by their types. */
   async patch(path: string, body: unknown, signal: AbortSignal): Promise<void> {
-    const options = { signal, timeout: ANSWER_MS, body: JSON.stringify(body) };
+    const options = { signal, timeout: REQUEST_TIMEOUT_MS, body: JSON.stringify(body) };
     await textOf(await this.#send('PATCH', path, options));
   }
 
-  /** Documents of a watch, one for each line, until the server ends it. */
+  /** Yields the events of a watch until the server ends it. */
   async *watch(path: string, signal: AbortSignal): AsyncGenerator<unknown> {
-    const answer = await this.#send('GET', path, {
+    const response = await this.#send('GET', path, {
       signal,
-      timeout: SILENCE_MS,
+      timeout: WATCH_IDLE_TIMEOUT_MS,
       isLasting: true,
     });
-    answer.setEncoding('utf8');
+    response.setEncoding('utf8');
     let rest = '';
-    for await (const text of answer as AsyncIterable<string>) {
+    for await (const text of response as AsyncIterable<string>) {
       const lines = (rest + text).split('\n');
       rest = lines.pop() ?? '';
       for (const line of lines) if (line !== '') yield JSON.parse(line);
     }
   }
 
-  /** Connections for what is answered at once, until there is a new certificate. */
+  /** The connection pool for short requests. It is replaced when the certificate changes. */
   #connections(credentials: Credentials): Agent {
-    const as = Object.values(credentials).join('');
-    if (this.#kept?.as !== as) {
-      const kept = { keepAlive: true, maxSockets: MOST_CONNECTIONS, timeout: IDLE_MS };
-      this.#kept = { agent: new Agent({ ...credentials, ...kept }), as };
+    const identity = Object.values(credentials).join('');
+    if (this.#pool?.identity !== identity) {
+      const options = { keepAlive: true, maxSockets: MAX_CONNECTIONS, timeout: IDLE_MS };
+      this.#pool = { agent: new Agent({ ...credentials, ...options }), identity };
     }
-    return this.#kept.agent;
+    return this.#pool.agent;
   }
 
-  /** Files are read anew for each request, so a new certificate needs no restart. */
+  /** Rereads the files for each request, so renewal needs no restart. */
   #identity(): { readonly server: string; readonly credentials: Credentials } {
     const { clusters, users } = kubeconfigSchema.parse(parse(readFileSync(this.#kubeconfig, 'utf8')));
     const { server, 'certificate-authority': authority } = clusters[0]!.cluster;
@@ -109,22 +109,22 @@ export class KubernetesApi {
     };
     return new Promise((resolve, reject) => {
       const { signal, timeout } = options;
-      const call = request(new URL(path, server), { method, headers, agent, signal, timeout }, (answer) => {
-        if (answer.statusCode !== undefined && answer.statusCode < 300) return resolve(answer);
-        textOf(answer).then(
-          (text) => reject(new ApiRefusal(`${method} ${path}`, answer.statusCode ?? 0, text)),
+      const call = request(new URL(path, server), { method, headers, agent, signal, timeout }, (response) => {
+        if (response.statusCode !== undefined && response.statusCode < 300) return resolve(response);
+        textOf(response).then(
+          (text) => reject(new ApiRefusal(`${method} ${path}`, response.statusCode ?? 0, text)),
           reject,
         );
       });
-      call.on('timeout', () => call.destroy(new Error(`the API server is silent: ${method} ${path}`)));
+      call.on('timeout', () => call.destroy(new Error(`API server request timed out: ${method} ${path}`)));
       call.on('error', reject);
       call.end(options.body);
     });
   }
 }
 
-async function textOf(answer: IncomingMessage): Promise<string> {
+async function textOf(response: IncomingMessage): Promise<string> {
   const parts: Buffer[] = [];
-  for await (const part of answer as AsyncIterable<Buffer>) parts.push(part);
+  for await (const part of response as AsyncIterable<Buffer>) parts.push(part);
   return Buffer.concat(parts).toString('utf8');
 }

@@ -1,7 +1,7 @@
 import { constants, createDecipheriv, privateDecrypt } from 'node:crypto';
 import type { SealedForMachine } from '../../domain/machine-config.ts';
 
-/** Opens what was sealed for this machine. @throws {Error} when it was sealed for another key or purpose */
+/** Decrypts a value that was encrypted for this machine. @throws {Error} if the key or the purpose does not match */
 export function openSealed(sealed: SealedForMachine, purpose: string, keyPem: string): string {
   const bytes = (text: string): Buffer => Buffer.from(text, 'base64');
   try {
@@ -14,6 +14,6 @@ export function openSealed(sealed: SealedForMachine, purpose: string, keyPem: st
     decipher.setAuthTag(bytes(sealed.authTag));
     return Buffer.concat([decipher.update(bytes(sealed.ciphertext)), decipher.final()]).toString('utf8');
   } catch (cause) {
-    throw new Error(`Cannot open "${purpose}": it was not sealed for this machine`, { cause });
+    throw new Error(`Cannot decrypt "${purpose}": it was not sealed for this machine`, { cause });
   }
 }

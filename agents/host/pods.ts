@@ -4,7 +4,7 @@ import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { ApiRefusal, type KubernetesApi } from './kubernetes.ts';
 
-/** The parts of a pod that agents of its node look at. */
+/** The fields of a pod that node agents use. */
 export const podSchema = z.object({
   metadata: z.object({
     namespace: z.string(),
@@ -50,12 +50,12 @@ const eventSchema = z.object({
 const PAUSE_MS = 500;
 const WATCH_SECONDS = 600;
 
-/** The pods of this node that are instances of services, as far as the API server has told. */
+/** A cache of the service pods on this node, kept current by a watch. */
 export class NodePods {
   readonly #api: KubernetesApi;
   readonly #path: string;
   readonly #pods = new Map<string, Pod>();
-  /** False until the API server has answered once: nothing is known, which is not the same as no pods. */
+  /** False until the first list succeeds. Until then an empty cache does not mean that there are no pods. */
   isKnown = false;
   onChange = () => {};
 
@@ -65,7 +65,7 @@ export class NodePods {
       fieldSelector: `spec.nodeName=${node}`,
       labelSelector: SERVICE_LABEL,
     });
-    // Whoever may make pods elsewhere announces nothing by labels.
+    // One namespace only, so that pods elsewhere cannot register as a service by copying its labels.
     this.#path = `/api/v1/namespaces/${NAMESPACE}/pods?${query.toString()}`;
   }
 
@@ -73,18 +73,18 @@ export class NodePods {
     return [...this.#pods.values()];
   }
 
-  /** Lists, watches, and begins again whenever the watch ends, until told to stop. */
+  /** Lists and watches until aborted, and starts over whenever the watch ends. */
   async follow(signal: AbortSignal): Promise<void> {
-    let said = '';
+    let lastLogged = '';
     while (!signal.aborted) {
       try {
         await this.#watch(await this.#list(signal), signal);
-        said = '';
+        lastLogged = '';
       } catch (error) {
         if (signal.aborted) return;
-        const why = (error as Error).message;
-        if (why !== said) console.error(`cannot tell the pods of this node: ${why}`);
-        said = why;
+        const message = (error as Error).message;
+        if (message !== lastLogged) console.error(`cannot list or watch the pods of this node: ${message}`);
+        lastLogged = message;
         await sleep(PAUSE_MS, undefined, { signal }).catch(() => {});
       }
     }
@@ -108,7 +108,7 @@ export class NodePods {
     });
     for await (const document of this.#api.watch(`${this.#path}&${query.toString()}`, signal)) {
       const { type, object } = eventSchema.parse(document);
-      // The version is too old by now: what was missed is in the next list.
+      // The resource version has expired. The next list catches up.
       if (type === 'ERROR')
         throw new ApiRefusal('watch pods', Number(object['code'] ?? 0), JSON.stringify(object));
       if (type === 'BOOKMARK') continue;

@@ -8,26 +8,28 @@ import { HOST_SECRET, RELAY } from '../../domain/machines/host-relay.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { openMachineStore, type MachineStore } from './store.ts';
 
-const ANSWER_MS = 15_000;
-/** What a host calls its prefix: the border knows which it is. */
+const TIMEOUT_MS = 15_000;
+/** A non-EC2 host uses this placeholder prefix. The border's relay maps it to the host's real prefix. */
 export const OWN_KEYS = machineKeys('own');
 
-/** The prefix of any machine: by the role of an instance, or by a border. */
+/** Opens this machine's prefix of the zone store: directly on EC2, and through a border's relay on other hosts. */
 export async function openOwnStore(config: MachineConfig): Promise<MachineStore> {
   if (config.host === undefined) return openMachineStore(config);
-  const notOfWorkers = () =>
-    Promise.reject(new Error('Cannot do that on a host: expected a director or a border'));
+  const unsupported = () =>
+    Promise.reject(
+      new Error('Cannot use this zone store call on a non-EC2 host: only directors and borders can'),
+    );
   return {
     keys: OWN_KEYS,
-    put: async (key, text) => void (await relayed(config, key, text)),
-    get: (key) => relayed(config, key),
-    putSealed: notOfWorkers,
-    fetch: notOfWorkers,
+    put: async (key, text) => void (await sendToRelay(config, key, text)),
+    get: (key) => sendToRelay(config, key),
+    putSealed: unsupported,
+    fetch: unsupported,
   };
 }
 
-/** @throws {Error} with what each border has said, where none has done it */
-async function relayed(
+/** Tries each border in turn. @throws {Error} with every border's error, if all of them fail */
+async function sendToRelay(
   { host, cluster, domain }: MachineConfig,
   key: string,
   body?: string,
@@ -41,19 +43,19 @@ async function relayed(
     ca: readFileSync(authorityProfile('kubernetes', domain).path),
     headers: { authorization: `Bearer ${readFileSync(HOST_SECRET, 'utf8')}`, connection: 'close' },
   };
-  const said: string[] = [];
+  const errors: string[] = [];
   for (const border of cluster.borders) {
     try {
-      const asked = request({ ...options, host: border, signal: AbortSignal.timeout(ANSWER_MS) }).end(body);
-      asked.on('error', () => undefined); // Told by the answer, once there is one.
-      const [answer] = (await once(asked, 'response')) as [IncomingMessage];
-      const text = await textOf(answer);
-      if (answer.statusCode === 200) return text;
-      if (answer.statusCode === 404) return undefined;
-      said.push(`${border}: ${text}`);
+      const call = request({ ...options, host: border, signal: AbortSignal.timeout(TIMEOUT_MS) }).end(body);
+      call.on('error', () => undefined); // Later errors surface when the response is read.
+      const [response] = (await once(call, 'response')) as [IncomingMessage];
+      const text = await textOf(response);
+      if (response.statusCode === 200) return text;
+      if (response.statusCode === 404) return undefined;
+      errors.push(`${border}: ${text}`);
     } catch (error) {
-      said.push(`${border}: ${(error as Error).message}`);
+      errors.push(`${border}: ${(error as Error).message}`);
     }
   }
-  throw new Error(`Cannot reach "${key}" of the zone store: ${said.join('; ')}`);
+  throw new Error(`Cannot access "${key}" in the zone store: ${errors.join('; ')}`);
 }

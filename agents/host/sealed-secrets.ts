@@ -6,10 +6,10 @@ import { openSealed } from './open-sealed.ts';
 import type { MachineStore } from './store.ts';
 import { readStored } from '../../domain/store/formats.ts';
 
-/** The key that secrets are sealed for: `.key` is added. */
+/** Path, without `.key`, of the private key that decrypts this machine's secrets. */
 const KEY = '/var/lib/zonewright/secrets';
 
-/** Secrets on their way to this machine: they come sealed for a key that is made here and stays. */
+/** Requests and decrypts secrets. They are encrypted for a key that never leaves this machine. */
 export class SealedSecrets {
   readonly #files: MachineFiles;
   readonly #store: MachineStore;
@@ -19,22 +19,22 @@ export class SealedSecrets {
     this.#store = store;
   }
 
-  /** @param id a service, or what else the machine may ask for */
+  /** @param id a service name, or the id of another set of secrets that the machine may request */
   async ask(id: string): Promise<void> {
     const request = secretsRequest(id);
     await this.#store.put(this.#store.keys.request(request), signingRequest(await this.#key(), request));
   }
 
-  /** What was answered last; nothing until then. */
+  /** Returns the secrets in the latest response; empty if there is none yet. */
   async read(id: string): Promise<SecretValues> {
-    const answer = await this.#store.get(this.#store.keys.secrets(id));
-    if (answer === undefined) return [];
+    const response = await this.#store.get(this.#store.keys.secrets(id));
+    if (response === undefined) return [];
     const key = await this.#key();
     try {
-      const sealed = readStored(sealedForMachineSchema, answer, 'the sealed secrets of a service');
+      const sealed = readStored(sealedForMachineSchema, response, 'the sealed secrets of a service');
       return secretValuesSchema.parse(JSON.parse(openSealed(sealed, secretsRequest(id), key)));
     } catch (error) {
-      // It is asked for anew, as if there were none.
+      // Treat them as missing, so that they are requested again.
       console.error(`cannot read the secrets of ${id}: ${(error as Error).message}`);
       return [];
     }

@@ -3,18 +3,18 @@ import { MACHINE_CONFIG_PATH, parseMachineConfig, type MachineConfig } from '../
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import type { DiscoveryAccess } from '../discovery/client.ts';
 
-/** The configuration of the machine that the program runs on. */
+/** Reads the config of the machine that this agent runs on. */
 export const readMachineConfig = (): MachineConfig =>
   parseMachineConfig(readFileSync(MACHINE_CONFIG_PATH, 'utf8'));
 
-/** What the join wrote to the environment of units. @throws {Error} when it is not there */
+/** Reads an environment variable that the join sets for systemd units. @throws {Error} if it is not set */
 export function variable(name: string): string {
   const value = process.env[name];
   if (value === undefined || value === '') throw new Error(`Cannot start: ${name} is not in the environment`);
   return value;
 }
 
-/** The machine's way to the discovery etcd, as the user of one of its certificates: `discovery-node`. */
+/** Connection settings for the discovery etcd with one of the machine's certificates, e.g. `discovery-node`. */
 export const discoveryAccess = ({ cluster, domain }: MachineConfig, pair: string): DiscoveryAccess => ({
   endpoints: cluster.discovery.endpoints,
   caFile: authorityProfile('discovery', domain).path,
@@ -22,11 +22,11 @@ export const discoveryAccess = ({ cluster, domain }: MachineConfig, pair: string
   keyFile: `/etc/zonewright/pki/${pair}.key`,
 });
 
-/** Runs an agent until systemd stops its unit, and ends the process. */
+/** Runs an agent until systemd stops its unit, then exits the process. */
 export async function untilStopped(run: (signal: AbortSignal) => Promise<unknown>): Promise<never> {
   const stopping = new AbortController();
   for (const name of ['SIGTERM', 'SIGINT'] as const) process.once(name, () => stopping.abort());
   await run(stopping.signal);
-  // A dial to a member whose machine is gone would hold the process, and a machine that stops, for two minutes.
+  // A pending connection to a dead etcd member would delay the exit, and the machine's shutdown, by two minutes.
   process.exit();
 }

@@ -25,26 +25,30 @@ export interface Fetched {
   readonly metadata: Readonly<Record<string, string>>;
 }
 
-/** The machine's own prefix of the zone store: all that its role opens to it. */
+/** The machine's own prefix of the zone store, which its IAM role gives it access to. */
 export interface MachineStore {
   readonly keys: ReturnType<typeof machineKeys>;
-  /** With `ifNew` S3 refuses where there is one. */
+  /** With `ifNew`, the write fails if the object exists. */
   put(key: string, text: string, condition?: { readonly ifNew: true }): Promise<void>;
-  /** Encrypted by S3 with the key that seals secrets of zones: who reads it must be let to use that, too. */
+  /** Writes with SSE-KMS under the key for zone secrets, so readers also need permission to use that key. */
   putSealed(key: string, text: string): Promise<void>;
-  /** Nothing where there is nothing. */
+  /** Undefined if the object does not exist. */
   get(key: string): Promise<string | undefined>;
-  /** Writes an object to a file as it arrives; nothing where there is nothing. */
+  /** Streams an object to a file. Undefined if the object does not exist. */
   fetch(key: string, path: string): Promise<Fetched | undefined>;
 }
 
-type Place = Pick<MachineConfig, 'region' | 'bucket' | 'storePrefix'>;
+type StoreLocation = Pick<MachineConfig, 'region' | 'bucket' | 'storePrefix'>;
 
-/** Asks STS who the machine is: its prefix is named after `aws:userid`, which metadata does not tell. */
-export async function openMachineStore({ region, bucket, storePrefix }: Place): Promise<MachineStore> {
+/** The prefix is named after `aws:userid`, which is not in instance metadata, so this gets it from STS. */
+export async function openMachineStore({
+  region,
+  bucket,
+  storePrefix,
+}: StoreLocation): Promise<MachineStore> {
   const sts = new STSClient({ region });
-  const { UserId } = await whoIsThis(sts);
-  if (!UserId) throw new Error('Cannot tell the prefix of this machine: STS named no user id');
+  const { UserId } = await getCallerIdentity(sts);
+  if (!UserId) throw new Error("Cannot determine this machine's zone store prefix: STS returned no user id");
   const forcePathStyle = process.env['AWS_ENDPOINT_URL'] !== undefined;
   const s3 = new S3Client({ region, forcePathStyle, credentials: sts.config.credentials });
   return {
@@ -81,13 +85,13 @@ export async function openMachineStore({ region, bucket, storePrefix }: Place): 
   };
 }
 
-/** The SDK gives metadata one second for the role's credentials, which a machine that is just booting may need for itself. */
-async function whoIsThis(sts: STSClient): Promise<GetCallerIdentityCommandOutput> {
-  for (let left = 20; ; left -= 1) {
+/** Retries, because the SDK's one-second timeout for instance credentials can be too short on a booting machine. */
+async function getCallerIdentity(sts: STSClient): Promise<GetCallerIdentityCommandOutput> {
+  for (let retriesLeft = 20; ; retriesLeft -= 1) {
     try {
       return await sts.send(new GetCallerIdentityCommand({}));
     } catch (error) {
-      if (left === 0 || (error as Error).name !== 'CredentialsProviderError') throw error;
+      if (retriesLeft === 0 || (error as Error).name !== 'CredentialsProviderError') throw error;
       await sleep(500);
     }
   }
@@ -105,7 +109,7 @@ async function writeHashed(source: Readable, path: string): Promise<string> {
   return hash.digest('hex');
 }
 
-/** Without the right to list, S3 says 403 of a key that is not there. */
+/** Without permission to list the bucket, S3 responds with 403 for a missing key. */
 const isAbsent = (error: unknown): boolean =>
   error instanceof NoSuchKey ||
   (error instanceof S3ServiceException && [403, 404].includes(error.$metadata.httpStatusCode ?? 0));

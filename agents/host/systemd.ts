@@ -2,20 +2,20 @@ import { execFile } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
-/** What the join needs of systemd. */
+/** The systemd operations that the join uses. */
 export interface Systemd {
   enable(units: readonly string[]): Promise<void>;
-  /** Asks for units to be started, or restarted where they run; returns at once. */
+  /** Queues the start of the units and returns at once. */
   start(units: readonly string[]): Promise<void>;
   restart(units: readonly string[]): Promise<void>;
   /** Runs the join again after this long, and then daily until it succeeds. Replaces the previous schedule. */
   joinAgain(afterMs: number): Promise<void>;
-  /** `active`, `activating`, `failed` …; of the units in the order given. */
+  /** The state of each unit, in the given order: `active`, `activating`, `failed`, … */
   states(units: readonly string[]): Promise<readonly string[]>;
 }
 
 const run = promisify(execFile);
-const AGAIN = 'zonewright-join-again';
+const RENEWAL_UNIT = 'zonewright-join-again';
 /** When the first certificate is due for renewal, in seconds since the epoch. */
 export const RENEW_AT = '/run/zonewright-renew-at';
 /** A file, because systemd rewrites `$` and `%` in the command line of a transient unit when it reloads the unit. */
@@ -40,11 +40,11 @@ export const systemd: Systemd = {
     await writeFile(RENEW_AT, `${Math.floor(due.getTime() / 1_000)}\n`);
     await writeFile(CHECK_SCRIPT, `${JOIN_IF_DUE}\n`, { mode: 0o600 });
     // After a boot there is no timer to stop: the join runs at every boot and creates it here.
-    await run('systemctl', ['stop', `${AGAIN}.timer`]).catch(() => undefined);
+    await run('systemctl', ['stop', `${RENEWAL_UNIT}.timer`]).catch(() => undefined);
     // Calendar times only: every `systemctl daemon-reload` restarts the countdown of an `--on-active` timer.
     await run('systemd-run', [
       '--collect',
-      `--unit=${AGAIN}`,
+      `--unit=${RENEWAL_UNIT}`,
       '--description=Certificate renewal check',
       '--on-calendar=daily',
       `--on-calendar=${due.toISOString().slice(0, 19).replace('T', ' ')} UTC`,
@@ -53,7 +53,7 @@ export const systemd: Systemd = {
     ]);
   },
   async states(units) {
-    // is-active exits with 3 where one is not active, and says all states all the same.
+    // is-active exits with 3 if a unit is not active, but still prints all states.
     const { stdout } = await run('systemctl', ['is-active', ...units]).catch(
       (error: { code?: unknown; stdout?: string }) => {
         if (error.code === 3 && error.stdout !== undefined) return { stdout: error.stdout };

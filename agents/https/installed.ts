@@ -1,10 +1,10 @@
 import { basename } from 'node:path';
 import type { MachineFiles } from '../host/files.ts';
 
-/** User of the router's agent; HAProxy is of its group. */
+/** The router agent's user. HAProxy is in its group. */
 const READER = 'zonewright-router';
 
-/** Keys and certificates of public names as HAProxy reads them: `certificates/<host>.pem`, and the list of them. */
+/** Stores public certificates and their keys for HAProxy: `certificates/<host>.pem`, and a crt-list of them. */
 export class InstalledCertificates {
   readonly #files: MachineFiles;
   readonly #folder: string;
@@ -18,7 +18,7 @@ export class InstalledCertificates {
     return this.#files.read(this.#path(host));
   }
 
-  /** The list comes last: what it names is whole. */
+  /** Writes the list last, so it names only complete files. */
   write(host: string, text: string): void {
     const file = { mode: 0o640, owner: READER };
     this.#files.write({ ...file, path: this.#path(host), text });
@@ -31,7 +31,7 @@ export class InstalledCertificates {
     this.#files.write({ ...file, path: `${this.#folder}/certificates.list`, text: lines.join('') });
   }
 
-  /** The authority by which services are known that speak TLS. */
+  /** Writes the CA certificate with which the router verifies TLS services. */
   writeAuthority(text: string): void {
     this.#files.write({ path: `${this.#folder}/services-ca.crt`, text });
   }

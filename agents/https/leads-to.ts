@@ -1,20 +1,20 @@
 import { resolve4 } from 'node:dns/promises';
 import type { PublicCertificates } from '../../domain/discovery/values.ts';
 
-/** Whether a name has an address that the borders of a zone have, whom the other name means. */
+/** True if `host` resolves to at least one of the addresses of `border`, the DNS name of the zone's borders. */
 export async function leadsTo(border: string, host: string): Promise<boolean> {
-  const [own = [], there = []] = await Promise.all(
+  const [borderAddresses = [], hostAddresses = []] = await Promise.all(
     [border, host].map((name) => resolve4(name).catch((): string[] => [])),
   );
-  return there.some((address) => own.includes(address));
+  return hostAddresses.some((address) => borderAddresses.includes(address));
 }
 
-/** A name that led to others when it was refused a certificate, and leads here now: its zone was promoted. */
+/** Finds a host that pointed elsewhere when its order failed and points here now, because this zone was promoted. */
 export async function arrived(
   hosts: readonly string[],
   states: PublicCertificates,
-  leadsHere: (host: string) => Promise<boolean>,
+  pointsHere: (host: string) => Promise<boolean>,
 ): Promise<string | undefined> {
-  for (const host of hosts) if (states[host]?.elsewhere && (await leadsHere(host))) return host;
+  for (const host of hosts) if (states[host]?.elsewhere && (await pointsHere(host))) return host;
   return undefined;
 }

@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
-/** With an authority that lets its clients wait. */
+/** Timeout for an order. Allows for a slow CA. */
 const ORDER_MS = 180_000;
 
-/** Key of an account with a certificate authority, in the form that lego reads. */
+/** Generates an ACME account key in the format that lego reads. */
 export const newAccountKey = (): string =>
   generateKeyPairSync('ec', {
     namedCurve: 'P-256',
@@ -17,7 +17,7 @@ export const newAccountKey = (): string =>
     privateKeyEncoding: { type: 'sec1', format: 'pem' },
   }).privateKey;
 
-/** RFC 7638: what a router answers with, beside the token. */
+/** The key's RFC 7638 thumbprint. Routers append it to the token when they answer an HTTP-01 challenge. */
 export function thumbprintOf(accountKey: string): string {
   const { crv, kty, x, y } = createPublicKey(accountKey).export({ format: 'jwk' });
   return createHash('sha256').update(JSON.stringify({ crv, kty, x, y })).digest('base64url');
@@ -25,41 +25,42 @@ export function thumbprintOf(accountKey: string): string {
 
 export interface Order {
   readonly host: string;
-  /** Whom the authority writes to. */
+  /** The email address of the ACME account. */
   readonly contact: string;
   readonly directory: string;
-  /** Certificate, PEM, by which the authority's own HTTPS is verified. */
+  /** PEM certificate that verifies the ACME server's own TLS certificate. */
   readonly authority?: string | undefined;
   readonly accountKey: string;
-  /** By Route 53 instead of HTTP; with the credentials that the process has. */
+  /** Use DNS-01 through Route 53, with the process's AWS credentials (default: HTTP-01). */
   readonly challenge?: 'dns' | undefined;
   readonly region?: string;
-  /** The program `lego`. */
+  /** Path of the `lego` binary. */
   readonly program: string;
   readonly signal: AbortSignal;
 }
 
 /**
- * Orders a certificate for one name, which routers must answer for by then, or for `*.example.com`.
+ * Orders a certificate for one host name or for a wildcard such as `*.example.com`. For HTTP-01, the routers must
+ * already be answering the account's challenges.
  *
- * @returns a new key, the certificate and its chain, PEM
- * @throws {Error} with the authority's own words
+ * @returns a new key, the certificate and its chain, as PEM
+ * @throws {Error} with the CA's error message
  */
 export async function orderCertificate(order: Order): Promise<string> {
   const { host, contact, directory, authority, accountKey, program, signal, region = '' } = order;
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-order-'));
   try {
-    // An account is its key: lego looks the rest up.
+    // lego needs only the account key, and looks up the rest of the account.
     const keys = join(folder, 'accounts', new URL(directory).host.replace(':', '_'), contact, 'keys');
     mkdirSync(keys, { recursive: true });
     writeFileSync(join(keys, `${contact}.key`), accountKey, { mode: 0o600 });
     const ca = join(folder, 'authority.pem');
     if (authority !== undefined) writeFileSync(ca, authority);
-    // It puts the token there, where nobody looks: routers know the answer without it.
+    // lego writes the token here, but nothing serves it: routers compute the challenge response themselves.
     const webroot = join(folder, 'unused');
     mkdirSync(webroot);
-    // Route 53 says itself when all of its servers have a record.
-    const way =
+    // Skip lego's propagation check. Route 53 reports when all of its servers have the record.
+    const challengeArgs =
       order.challenge === 'dns'
         ? ['--dns', 'route53', '--dns.disable-cp']
         : ['--http', '--http.webroot', webroot];
@@ -71,7 +72,7 @@ export async function orderCertificate(order: Order): Promise<string> {
       contact,
       '--path',
       folder,
-      ...way,
+      ...challengeArgs,
       '--domains',
       host,
       '--pem',
@@ -93,9 +94,9 @@ export async function orderCertificate(order: Order): Promise<string> {
 
 type Failure = Error & { readonly killed?: boolean; readonly stderr?: string };
 
-/** The last that lego said, on one line and without its clock. */
+/** lego's last log message, on one line and without its timestamp. */
 function reasonOf({ message, killed, stderr = '' }: Failure): string {
   if (killed) return `no certificate within ${ORDER_MS / 1000} s`;
-  const said = stderr.split(/^\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d /m).at(-1) ?? '';
-  return (said.trim() || message).replace(/\s+/g, ' ').slice(0, 1_000);
+  const lastMessage = stderr.split(/^\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d /m).at(-1) ?? '';
+  return (lastMessage.trim() || message).replace(/\s+/g, ' ').slice(0, 1_000);
 }

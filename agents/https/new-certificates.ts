@@ -2,7 +2,7 @@ import type { Etcd3 } from 'etcd3';
 import type { X509Certificate } from 'node:crypto';
 import { HTTPS_RENEWED } from '../../domain/discovery/keys.ts';
 
-/** Nobody orders it again for a fortieth of its life, two days of ninety, whatever the clocks of borders say. */
+/** Blocks new orders for 1/40 of the certificate's lifetime (about 2 of 90 days), regardless of the borders' clocks. */
 export async function noteNew(
   client: Etcd3,
   host: string,
@@ -13,6 +13,6 @@ export async function noteNew(
   await lease.put(`${HTTPS_RENEWED}${host}`).value('').exec();
 }
 
-/** @param entries what the discovery etcd has below `/https/` */
+/** @param entries the discovery etcd's entries under `/https/` */
 export const isNew = (host: string, entries: readonly { readonly key: string }[]): boolean =>
   entries.some(({ key }) => key === `${HTTPS_RENEWED}${host}`);

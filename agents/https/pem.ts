@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { PublicCertificate } from '../../domain/discovery/values.ts';
 import { renewalOf } from '../host/key-pairs.ts';
 
-/** The certificate in a text that has its key, too; nothing where the two do not fit. */
+/** Parses a PEM bundle of a certificate and its key. Undefined if it is invalid or the two do not match. */
 export function certificateIn(pem: string | undefined): X509Certificate | undefined {
   try {
     if (pem === undefined) return undefined;
@@ -13,20 +13,20 @@ export function certificateIn(pem: string | undefined): X509Certificate | undefi
   }
 }
 
-/** Whether it has more than a third of its life ahead. */
+/** True if the bundle is valid and more than a third of the certificate's lifetime remains. */
 export function isFresh(pem: string | undefined, now: number): pem is string {
   const certificate = certificateIn(pem);
   return certificate !== undefined && renewalOf(certificate.toString()) > now;
 }
 
-/** What others are told of a certificate. */
+/** The certificate's status as published in the discovery etcd. */
 export const stateOf = (certificate: X509Certificate): Partial<PublicCertificate> => ({
   fingerprint: certificate.fingerprint256,
   notAfter: new Date(certificate.validTo).toISOString(),
   renewAt: new Date(renewalOf(certificate.toString())).toISOString(),
 });
 
-/** Where the zone's store has the key of the account that orders them. */
+/** Object name of the ACME account key in the zone store. */
 export const ACCOUNT_KEY = 'account.pem';
-/** Where it has the one of a name. */
+/** Object name of a host's certificate bundle in the zone store. */
 export const storedAs = (host: string): string => `names/${host}.pem`;

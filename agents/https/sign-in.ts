@@ -8,41 +8,41 @@ import type { SealedSecrets } from '../host/sealed-secrets.ts';
 export interface SignInSecretsOptions {
   readonly files: MachineFiles;
   readonly sealed: Pick<SealedSecrets, 'ask' | 'read'>;
-  /** Key of the account that orders certificates, which all borders of the zone have and nobody else; nothing until there is one. */
+  /** Reads the ACME account key, a secret that only the zone's borders share. Undefined until it exists. */
   readonly accountKey: () => Promise<string | undefined>;
-  /** Default: as on borders. */
+  /** Default: the user and paths of a border. */
   readonly place?: Pick<SignInPlace, 'user' | 'clientSecret' | 'cookieSecret'>;
 }
 
-const EVERY_MS = MINUTE;
-const LOOK_MS = 5_000;
-/** It is asked for soon again, then ever more seldom: each time all of the machine's certificates are signed anew. */
-const ASK_AGAIN_MS = 10_000;
+const INTERVAL_MS = MINUTE;
+const POLL_MS = 5_000;
+/** The first retry delay. Retries back off, because each request gets all of the machine's certificates re-signed. */
+const MIN_RETRY_MS = 10_000;
 
-/** Keeps them until told to stop. */
+/** Keeps the sign-in secrets current until aborted. */
 export async function keepSignInSecrets(options: SignInSecretsOptions, signal: AbortSignal): Promise<void> {
   const secrets = new SignInSecrets(options);
   const round = () =>
     secrets.round().catch((error: unknown) => {
-      console.error(`cannot keep what people sign in with: ${(error as Error).message}`);
+      console.error(`cannot update the sign-in secrets: ${(error as Error).message}`);
       return undefined;
     });
-  await makeRounds({ bell: new Bell(), signal, everyMs: EVERY_MS }, round).catch((error: unknown) => {
+  await makeRounds({ bell: new Bell(), signal, everyMs: INTERVAL_MS }, round).catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });
 }
 
-/** What the proxy that signs people in reads, and nobody else: the secret of its client, and the key of its cookies. */
+/** Writes the OIDC client secret and the cookie secret, readable only by oauth2-proxy. */
 export class SignInSecrets {
   readonly #options: SignInSecretsOptions;
-  #askedAt = 0;
-  #patienceMs = ASK_AGAIN_MS;
+  #requestedAt = 0;
+  #retryMs = MIN_RETRY_MS;
 
   constructor(options: SignInSecretsOptions) {
     this.#options = options;
   }
 
-  /** Returns when to look again, where something is missing. */
+  /** Returns when to run again if a secret is still missing. */
   async round(now = Date.now()): Promise<number | undefined> {
     const { files, sealed, accountKey, place = SIGN_IN_PLACE } = this.#options;
     const [secret] = await sealed.read(SIGN_IN);
@@ -51,16 +51,16 @@ export class SignInSecrets {
     if (secret !== undefined) files.write({ ...file, path: place.clientSecret, text: secret.value });
     if (account !== undefined)
       files.write({ ...file, path: place.cookieSecret, text: cookieSecretOf(account) });
-    if (now - this.#askedAt >= this.#patienceMs) {
+    if (now - this.#requestedAt >= this.#retryMs) {
       await sealed.ask(SIGN_IN);
-      this.#askedAt = now;
-      // Somebody may have set another one.
-      this.#patienceMs = secret === undefined ? Math.min(2 * this.#patienceMs, HOUR) : DAY;
+      this.#requestedAt = now;
+      // Request the secret again daily, because an operator may have changed it.
+      this.#retryMs = secret === undefined ? Math.min(2 * this.#retryMs, HOUR) : DAY;
     }
-    return secret === undefined || account === undefined ? now + LOOK_MS : undefined;
+    return secret === undefined || account === undefined ? now + POLL_MS : undefined;
   }
 }
 
-/** The same at every border: who has signed in at one has so at all. */
+/** Derived identically on every border, so a session cookie is valid on all of them. */
 const cookieSecretOf = (accountKey: string): string =>
   Buffer.from(hkdfSync('sha256', accountKey, '', 'cookies of who is signed in', 32)).toString('base64url');

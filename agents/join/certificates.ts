@@ -8,8 +8,8 @@ import { ensureKey, publicHalf, renewalOf } from '../host/key-pairs.ts';
 import type { MachineStore } from '../host/store.ts';
 
 /**
- * The pair that signs service account tokens: opened from what came with the certificates, its public half published.
- * In a zone whose authorities do not keep it, which has one director, that makes it.
+ * Installs the key that signs service account tokens and publishes its public key. The key arrives encrypted with the
+ * certificates. If the zone's CAs do not store it, the zone has a single director, which generates the key itself.
  */
 export async function ensureServiceAccountKey(
   files: MachineFiles,
@@ -19,25 +19,25 @@ export async function ensureServiceAccountKey(
   const { id, path, owner } = SERVICE_ACCOUNT_KEY;
   if (files.read(`${path}.key`) === undefined) {
     const sealed = (await readCertificates(store))?.serviceAccountKey;
-    const opener = files.read(`${sealedFor.path}.key`) ?? '';
+    const decryptionKey = files.read(`${sealedFor.path}.key`) ?? '';
     if (sealed)
-      files.write({ path: `${path}.key`, text: openSealed(sealed, id, opener), mode: 0o600, owner });
+      files.write({ path: `${path}.key`, text: openSealed(sealed, id, decryptionKey), mode: 0o600, owner });
   }
   const publicKey = publicHalf(await ensureKey(files, path, owner));
   files.write({ path: `${path}.pub`, text: publicKey });
   await store.put(store.keys.serviceAccountPublicKey, publicKey);
 }
 
-/** When the first of these certificates is to be renewed, milliseconds since the epoch. */
+/** When the first of these certificates is due for renewal, in milliseconds since the epoch. */
 export function nextRenewal(files: MachineFiles, profiles: readonly CertificateProfile[]): number {
-  const lasting = profiles.filter(({ neededUntil }) => neededUntil === undefined);
-  return Math.min(...lasting.map(({ path }) => renewalOf(files.read(`${path}.crt`) ?? '')));
+  const renewable = profiles.filter(({ neededUntil }) => neededUntil === undefined);
+  return Math.min(...renewable.map(({ path }) => renewalOf(files.read(`${path}.crt`) ?? '')));
 }
 
-/** What of a machine's trust has changed: programs read certificates anew by themselves, and authorities never. */
+/** What a renewal changed. Programs reload their certificates, but need a restart to pick up a new CA. */
 export type Renewed = 'nothing' | 'certificates' | 'authorities';
 
-/** Writes what was signed and the authorities; returns what has changed. */
+/** Writes the signed certificates and the CA certificates, and returns what changed. */
 export function installCertificates(
   files: MachineFiles,
   domain: string,

@@ -28,8 +28,8 @@ import { restoreEtcd } from './restore.ts';
 import { EARLY, probe, probesOf, readingOnce, unitsOf } from './units.ts';
 
 /**
- * Makes a booted machine a member of its zone. Runs at every boot: what is there already is kept, so that a machine
- * that has joined comes back by itself, and a join that was cut short goes on.
+ * Joins a booted machine to its zone. Runs at every boot and keeps existing state, so a rebooted machine rejoins by
+ * itself and an interrupted join resumes.
  */
 export async function joinZone(machine: JoinMachine): Promise<void> {
   const { files, report } = machine;
@@ -45,8 +45,8 @@ export async function joinZone(machine: JoinMachine): Promise<void> {
   const renewed = await obtainCertificates(machine, config, facts, store);
   const profiles = profilesOf(config, facts);
   noteEnds(files, 'join', profiles);
-  const opener = profiles.find(({ id }) => id === SERVICE_ACCOUNT_KEY.sealedFor);
-  if (opener) await ensureServiceAccountKey(files, store, opener);
+  const decryptionProfile = profiles.find(({ id }) => id === SERVICE_ACCOUNT_KEY.sealedFor);
+  if (decryptionProfile) await ensureServiceAccountKey(files, store, decryptionProfile);
   await report.enter('configuration');
   const changed = configFiles({ config, facts, profiles, read: (path) => files.read(path) }).map((file) =>
     files.write(file),
@@ -81,8 +81,8 @@ const profilesOf = (config: MachineConfig, facts: NodeFacts) =>
     ...hostsFact(config),
   });
 
-/** After so many looks without an answer it is asked again. */
-const PATIENCE = 60;
+/** Resend the signing requests after this many polls without a response. */
+const POLLS_BEFORE_RESEND = 60;
 
 async function obtainCertificates(
   { files, report, pollMs }: JoinMachine,
@@ -96,16 +96,16 @@ async function obtainCertificates(
   await report.enter('requests');
   await putRequests(store, missing);
   await report.enter('certificates');
-  for (let looks = 1; ; looks += 1) {
+  for (let polls = 1; ; polls += 1) {
     const document = await readCertificates(store);
-    const left = stillMissing(document, missing);
-    if (document && left.length === 0) return installCertificates(files, config.domain, document, missing);
-    await report.detail(`waiting for certificates: ${left.join(', ')}`);
-    // A request that was put while others were being signed is older than their answer, and so overlooked.
-    if (document && looks % PATIENCE === 0)
+    const pending = stillMissing(document, missing);
+    if (document && pending.length === 0) return installCertificates(files, config.domain, document, missing);
+    await report.detail(`waiting for certificates: ${pending.join(', ')}`);
+    // A request uploaded while others were being signed is older than the response, so the signer skips it.
+    if (document && polls % POLLS_BEFORE_RESEND === 0)
       await putRequests(
         store,
-        missing.filter(({ profile }) => left.includes(profile.id)),
+        missing.filter(({ profile }) => pending.includes(profile.id)),
       );
     await sleep(pollMs);
   }
@@ -128,20 +128,20 @@ function setHostname(
   files.write({ path: '/etc/hosts', text: `${[...others, line].join('\n')}\n` });
 }
 
-/** Restarts what runs with an older configuration or trust, and starts the rest. */
+/** Restarts the units whose config or certificates have changed, and starts the others. */
 async function startUnits(
   systemd: Systemd,
   config: MachineConfig,
   renewed: Renewed,
-  isConfiguredAnew: boolean,
+  hasConfigChanged: boolean,
 ): Promise<void> {
   const units = unitsOf(config);
   if (units.length === 0) return;
   await systemd.enable(units);
-  if (isConfiguredAnew || renewed === 'authorities') return systemd.restart(units);
+  if (hasConfigChanged || renewed === 'authorities') return systemd.restart(units);
   await systemd.start(units);
-  const once = readingOnce(config);
-  if (renewed === 'certificates' && once.length > 0) await systemd.restart(once);
+  const needRestart = readingOnce(config);
+  if (renewed === 'certificates' && needRestart.length > 0) await systemd.restart(needRestart);
 }
 
 async function waitForHealth(machine: JoinMachine, config: MachineConfig): Promise<void> {
@@ -153,11 +153,11 @@ async function waitForHealth(machine: JoinMachine, config: MachineConfig): Promi
     const problems = units.flatMap((unit, at) =>
       states[at] === 'active' ? [] : [`${unit} is ${states[at] ?? 'unknown'}`],
     );
-    const answers = await Promise.all(probesOf(config).map((url) => probe(url, authority)));
-    problems.push(...answers.filter((answer) => answer !== undefined));
+    const results = await Promise.all(probesOf(config).map((url) => probe(url, authority)));
+    problems.push(...results.filter((result) => result !== undefined));
     if (problems.length === 0) return;
     await machine.report.detail(problems.join('; '));
-    if (Date.now() > deadline) throw new Error(`Cannot make the machine healthy: ${problems.join('; ')}`);
+    if (Date.now() > deadline) throw new Error(`The machine did not become healthy: ${problems.join('; ')}`);
     await sleep(machine.pollMs);
   }
 }

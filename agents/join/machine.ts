@@ -1,4 +1,4 @@
-/** A machine as its join sees it; tests give it another. */
+/** The join's interface to the machine that it runs on. Tests substitute their own. */
 import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { NodeFacts } from '../host/metadata.ts';
@@ -13,8 +13,8 @@ export interface JoinMachine {
   readonly readFacts: (config: MachineConfig) => Promise<NodeFacts>;
   readonly openStore: (config: MachineConfig) => Promise<MachineStore>;
   readonly pollMs: number;
-  /** How long units may take to be healthy before the join starts over. */
+  /** How long units may take to become healthy before the join starts over. */
   readonly healthMs: number;
-  /** Path of etcdutl; that of the image without it. */
+  /** Path of etcdutl (default: the image's). */
   readonly etcdutl?: string;
 }

@@ -1,7 +1,7 @@
 import type { JoinPhase, PhaseReport, Software } from '../../domain/machine-config.ts';
 import type { MachineStore } from '../host/store.ts';
 
-/** Tells how far a join is: to the journal, and to the machine's prefix once it is open. Never fails the join. */
+/** Reports join progress to the journal and, once it is open, to the zone store. Errors here never fail the join. */
 export class JoinReport {
   readonly #bootId: string;
   readonly #lines: string[] = [];
@@ -14,7 +14,7 @@ export class JoinReport {
     this.#bootId = bootId;
   }
 
-  /** From here on reports reach the zone store. */
+  /** Starts sending reports to the zone store. */
   async openTo(store: MachineStore, software?: Software): Promise<void> {
     this.#software = software;
     this.#store = store;
@@ -24,29 +24,29 @@ export class JoinReport {
   async enter(phase: JoinPhase): Promise<void> {
     this.#detail = undefined;
     this.#history.push({ phase, at: new Date().toISOString() });
-    this.#say(phase);
+    this.#log(phase);
     await this.#send();
   }
 
-  /** What the phase waits for, or why it failed. The same detail is said once. */
+  /** Reports what the phase is waiting for, or why it failed. Skips repeats. */
   async detail(text: string): Promise<void> {
     if (text === this.#detail) return;
     this.#detail = text;
-    this.#say(`  ${text}`);
+    this.#log(`  ${text}`);
     await this.#send();
   }
 
-  #say(text: string): void {
+  #log(text: string): void {
     this.#lines.push(`${new Date().toISOString()} ${text}`);
     console.log(text);
   }
 
   async #send(): Promise<void> {
-    const now = this.#history.at(-1);
-    if (!this.#store || !now) return;
+    const current = this.#history.at(-1);
+    if (!this.#store || !current) return;
     const report: PhaseReport = {
-      phase: now.phase,
-      since: now.at,
+      phase: current.phase,
+      since: current.at,
       bootId: this.#bootId,
       ...(this.#detail === undefined ? {} : { detail: this.#detail }),
       history: this.#history,
@@ -56,7 +56,7 @@ export class JoinReport {
       await this.#store.put(this.#store.keys.phase, `${JSON.stringify({ format: 1, ...report })}\n`);
       await this.#store.put(this.#store.keys.log, `${this.#lines.join('\n')}\n`);
     } catch (error) {
-      console.error('cannot report:', (error as Error).message);
+      console.error('cannot upload the join report:', (error as Error).message);
     }
   }
 }

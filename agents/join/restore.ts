@@ -9,16 +9,16 @@ import type { MachineStore } from '../host/store.ts';
 import type { JoinMachine } from './machine.ts';
 
 const FOLDER = '/var/lib/etcd';
-/** What etcd's unit is given as its data; there once the member has begun. */
+/** etcd's data directory. It exists once the member has been initialized. */
 const DATA = `${FOLDER}/member`;
 const SNAPSHOT = `${FOLDER}/restore.db`;
-const DRAFT = `${FOLDER}/restored`;
+const STAGING = `${FOLDER}/restored`;
 
 /**
- * Makes the data of a first etcd member from a snapshot that is put into the machine's prefix, before etcd starts.
- * Does nothing where the member has begun: a machine that boots again goes on with what it has.
+ * Before etcd starts, restores the first member's data from a snapshot in the machine's prefix of the zone store. Does
+ * nothing if the data directory exists, so a rebooted machine keeps its data.
  *
- * @throws {Error} when what lies there is not the snapshot that the machine was told of
+ * @throws {Error} if the snapshot's checksum differs from the one in the machine config
  */
 export async function restoreEtcd(
   { files, report, pollMs, etcdutl = '/usr/local/bin/etcdutl' }: JoinMachine,
@@ -33,7 +33,7 @@ export async function restoreEtcd(
   const snapshot = files.at(SNAPSHOT);
   let fetched = await store.fetch(store.keys.snapshot, snapshot);
   while (fetched === undefined) {
-    await report.detail('waiting for the snapshot to be put here');
+    await report.detail('waiting for the etcd snapshot to be copied to this machine');
     await sleep(pollMs);
     fetched = await store.fetch(store.keys.snapshot, snapshot);
   }
@@ -41,13 +41,13 @@ export async function restoreEtcd(
   if (sha256 !== restore.sha256)
     throw new Error(`Cannot restore etcd: the snapshot has SHA-256 ${sha256}, expected ${restore.sha256}`);
   await report.detail('restoring the snapshot');
-  const draft = files.at(DRAFT);
-  rmSync(draft, { recursive: true, force: true });
+  const staging = files.at(STAGING);
+  rmSync(staging, { recursive: true, force: true });
   await promisify(execFile)(etcdutl, [
     'snapshot',
     'restore',
     snapshot,
-    `--data-dir=${draft}`,
+    `--data-dir=${staging}`,
     `--name=${memberName(config.slot)}`,
     `--initial-cluster=${initialCluster}`,
     `--initial-cluster-token=${token}`,
@@ -56,15 +56,15 @@ export async function restoreEtcd(
     '--mark-compacted',
   ]);
   files.giveTo(FOLDER, 'etcd');
-  // Last: from here on the member has begun.
-  renameSync(draft, files.at(DATA));
+  // The rename commits the restore, so it comes last.
+  renameSync(staging, files.at(DATA));
   rmSync(snapshot, { force: true });
 }
 
-/** Without it clients would see time go back. */
+/** How far to bump the revision. Without a bump, clients would see revisions go backwards. */
 function bumpOf({ [BUMP_METADATA]: bump = '' }: Readonly<Record<string, string>>): string {
   if (/^\d+$/.test(bump)) return bump;
   throw new Error(
-    `Cannot restore etcd: the snapshot says "${bump}" of "${BUMP_METADATA}", expected a number`,
+    `Cannot restore etcd: the snapshot's metadata "${BUMP_METADATA}" is "${bump}", expected a number`,
   );
 }

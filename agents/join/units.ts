@@ -7,12 +7,12 @@ import type { MachineConfig } from '../../domain/machine-config.ts';
 import type { MachineRole } from '../../domain/pki/facts.ts';
 import { minorOf } from '../../domain/zone/spec/versions.ts';
 
-/** What takes a while and needs no certificate: started while the join waits for those. */
+/** Slow units that need no certificate. They start while the join waits for its certificates. */
 export const EARLY: Readonly<Partial<Record<MachineRole, readonly string[]>>> = {
   worker: ['zonewright-images.service'],
 };
 
-/** Units of a machine in the order they are started: servers, and around them the agents. */
+/** A machine's units in start order: the agents marked `first`, then the servers, then the other agents. */
 export function unitsOf(config: Pick<MachineConfig, 'role'>, agents: Agents = AGENTS): readonly string[] {
   const [before = [], after = []] = [true, false].map((first) =>
     agentsOf(config, agents)
@@ -22,12 +22,12 @@ export function unitsOf(config: Pick<MachineConfig, 'role'>, agents: Agents = AG
   return [...before, ...SERVER_UNITS[config.role], ...after];
 }
 
-/** Units that must be restarted to know of a renewed certificate: the other servers and agents reload theirs. */
+/** Units that need a restart to load a renewed certificate. All others reload theirs. */
 export function readingOnce(
   config: Pick<MachineConfig, 'role' | 'cluster'>,
   agents: Agents = AGENTS,
 ): readonly string[] {
-  const ofAgents = agentsOf(config, agents).flatMap(([name, agent]) =>
+  const agentUnits = agentsOf(config, agents).flatMap(([name, agent]) =>
     agent.readsCertificatesOnce === true ? [unitName(name, agent)] : [],
   );
   // Before 1.36 a kubelet serves its old certificate to clients that dial its IP address, as the API server does:
@@ -35,10 +35,10 @@ export function readingOnce(
   const version = config.cluster.versions['kubernetes'];
   const kubeletReloads = version !== undefined && minorOf(version) >= 36;
   const servers = SERVER_UNITS[config.role].filter((unit) => unit === 'kubelet.service' && !kubeletReloads);
-  return [...servers, ...ofAgents];
+  return [...servers, ...agentUnits];
 }
 
-/** What must answer 200 on the machine itself before it calls itself ready. */
+/** Local health endpoints that must return 200 before the machine reports that it is ready. */
 export function probesOf({ role }: Pick<MachineConfig, 'role'>): readonly string[] {
   switch (role) {
     case 'director':
@@ -52,11 +52,11 @@ export function probesOf({ role }: Pick<MachineConfig, 'role'>): readonly string
 
 const TIMEOUT_MS = 5000;
 
-/** Why a probe does not answer 200; nothing when it does. */
+/** Probes an endpoint. Returns the problem, or undefined if it responds with 200. */
 export async function probe(url: string, authorityPath: string): Promise<string | undefined> {
   try {
     const status = url.startsWith('https:') ? await httpsStatus(url, authorityPath) : await httpStatus(url);
-    return status === 200 ? undefined : `${url} answers ${status}`;
+    return status === 200 ? undefined : `${url} responded with ${status}`;
   } catch (error) {
     const { code, cause } = error as NodeJS.ErrnoException;
     return `${url}: ${code ?? (cause as NodeJS.ErrnoException | undefined)?.code ?? String(error)}`;
@@ -68,12 +68,12 @@ const httpStatus = async (url: string): Promise<number> =>
 
 function httpsStatus(url: string, authorityPath: string): Promise<number> {
   return new Promise((resolve, reject) => {
-    const asked = request(url, { ca: readFileSync(authorityPath), timeout: TIMEOUT_MS }, (response) => {
+    const call = request(url, { ca: readFileSync(authorityPath), timeout: TIMEOUT_MS }, (response) => {
       response.resume();
       resolve(response.statusCode ?? 0);
     });
-    asked.on('timeout', () => asked.destroy(new Error('no answer in time')));
-    asked.on('error', reject);
-    asked.end();
+    call.on('timeout', () => call.destroy(new Error('no answer in time')));
+    call.on('error', reject);
+    call.end();
   });
 }

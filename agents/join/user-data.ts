@@ -6,17 +6,17 @@ import type { MachineFiles } from '../host/files.ts';
 const cloudConfig = z.object({ write_files: z.array(z.object({ path: z.string(), content: z.string() })) });
 
 /**
- * Writes the machine's configuration where cloud-init has not: that goes on without user data, until the next boot, after a
- * single failure of the metadata service.
+ * Writes the machine config from user data if cloud-init has not. After a single failure of the metadata service,
+ * cloud-init continues without user data until the next boot.
  *
- * @returns false for a machine of no zone, as that of a boot test
- * @throws what `readUserData` throws; the unit starts the join again
+ * @returns false if the machine belongs to no zone, as in a boot test
+ * @throws the error of `readUserData`; systemd then restarts the join
  */
 export async function ensureConfiguration(
   files: MachineFiles,
   readUserData: () => Promise<string | undefined>,
 ): Promise<boolean> {
-  // A power cut may leave it empty, and cloud-init writes it once.
+  // A power cut can leave the file empty, and cloud-init writes it only once.
   if ((files.read(MACHINE_CONFIG_PATH) ?? '') !== '') return true;
   const text = await readUserData();
   if (text?.startsWith('#cloud-config\n') !== true) return false;

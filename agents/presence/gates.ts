@@ -2,14 +2,14 @@ import type { KubernetesApi } from '../host/kubernetes.ts';
 import type { Pod } from '../host/pods.ts';
 import { gatePatch } from './pod.ts';
 
-/** Keeps the readiness gates of pods saying whether they serve. Each pod is patched by itself, so none waits for another. */
+/** Keeps each pod's readiness gate in sync with whether it is serving. Pods are patched concurrently. */
 export class ReadinessGates {
   readonly #api: KubernetesApi;
   readonly #patching = new Map<string, string>();
   readonly #signal: AbortSignal;
   readonly #retry: () => void;
 
-  /** @param retry called when a patch failed and is due again */
+  /** @param retry called when a failed patch should be retried */
   constructor(api: KubernetesApi, signal: AbortSignal, retry: () => void) {
     this.#api = api;
     this.#signal = signal;
@@ -20,13 +20,13 @@ export class ReadinessGates {
     for (const pod of pods) {
       const { uid, resourceVersion } = pod.metadata;
       const patch = gatePatch(pod, new Date());
-      // The watch tells what the patch made of it; until then it is on its way.
+      // A patch counts as in flight until the watch delivers a new resource version.
       if (patch === undefined || this.#patching.get(uid) === resourceVersion) continue;
       this.#patching.set(uid, resourceVersion);
       void this.#send(pod, patch);
     }
-    const there = new Set(pods.map(({ metadata }) => metadata.uid));
-    for (const uid of this.#patching.keys()) if (!there.has(uid)) this.#patching.delete(uid);
+    const currentUids = new Set(pods.map(({ metadata }) => metadata.uid));
+    for (const uid of this.#patching.keys()) if (!currentUids.has(uid)) this.#patching.delete(uid);
   }
 
   async #send({ metadata: { namespace, name, uid } }: Pod, patch: object): Promise<void> {

@@ -8,7 +8,7 @@ import {
 } from '../../domain/discovery/values.ts';
 import type { Pod } from '../host/pods.ts';
 
-/** True exactly while requests may be sent to a pod. */
+/** True while a pod may receive requests. */
 export const isServing = (pod: Pod): boolean =>
   conditionOf(pod, 'ContainersReady') === 'True' &&
   pod.metadata.deletionTimestamp === undefined &&
@@ -17,8 +17,8 @@ export const isServing = (pod: Pod): boolean =>
 export const conditionOf = ({ status }: Pod, type: string): string | undefined =>
   status.conditions.find((each) => each.type === type)?.status;
 
-/** Name of the StatefulSet that made a pod. */
-const setOf = ({ metadata: { ownerReferences } }: Pod): string | undefined =>
+/** Name of the StatefulSet that owns a pod. */
+const statefulSetOf = ({ metadata: { ownerReferences } }: Pod): string | undefined =>
   ownerReferences.find(({ kind, controller }) => controller && kind === 'StatefulSet')?.name;
 
 export interface Announcement {
@@ -28,7 +28,7 @@ export interface Announcement {
   readonly address: string;
 }
 
-/** What is announced of a pod that serves; or in a sentence why it cannot be. */
+/** Returns the registration for a serving pod, or a message that explains why it cannot be registered. */
 export function announcementOf(pod: Pod): Announcement | string {
   const { labels, name } = pod.metadata;
   const service = labels[SERVICE_LABEL] ?? '';
@@ -36,7 +36,7 @@ export function announcementOf(pod: Pod): Announcement | string {
   const port = pod.spec.containers.flatMap(({ ports }) => ports).find(({ name }) => name === SERVE_PORT);
   if (!SERVICE_NAME.test(service)) return `label ${SERVICE_LABEL} is "${service}"`;
   if (!INSTANCE_NUMBER.test(number)) return `label ${NUMBER_LABEL} is "${number}"`;
-  const set = setOf(pod);
+  const set = statefulSetOf(pod);
   if (set === undefined || !new RegExp(`^${service}(-g\\d+)?$`).test(set) || name !== `${set}-${number}`)
     return `it is not instance ${number} of a StatefulSet of "${service}"`;
   if (port === undefined) return `no container has a port "${SERVE_PORT}"`;
@@ -44,14 +44,14 @@ export function announcementOf(pod: Pod): Announcement | string {
   return { service, number: Number(number), address: `${pod.status.podIP}:${port.containerPort}` };
 }
 
-/** The patch that makes the readiness gate say whether the pod serves; nothing when it does. */
+/** The patch that syncs the readiness gate with whether the pod is serving; undefined if it is in sync. */
 export function gatePatch(pod: Pod, now: Date): object | undefined {
   const wanted = isServing(pod) ? 'True' : 'False';
-  const said = conditionOf(pod, SERVING_GATE);
-  if (said === wanted || (said === undefined && wanted === 'False')) return undefined;
+  const actual = conditionOf(pod, SERVING_GATE);
+  if (actual === wanted || (actual === undefined && wanted === 'False')) return undefined;
   const withdrawn = pod.metadata.annotations[WITHDRAWN_ANNOTATION] !== undefined;
   const reason = wanted === 'True' ? 'Announced' : withdrawn ? 'Withdrawn' : 'NotReady';
   const condition = { type: SERVING_GATE, status: wanted, reason, lastTransitionTime: now.toISOString() };
-  // With the uid, a pod of the same name that came after is not meant.
+  // The uid keeps the patch from applying to a newer pod with the same name.
   return { metadata: { uid: pod.metadata.uid }, status: { conditions: [condition] } };
 }

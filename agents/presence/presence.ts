@@ -13,40 +13,43 @@ import { announcementOf, isServing } from './pod.ts';
 import { ServiceUnits } from './units.ts';
 
 export interface PresenceOptions extends Omit<SessionOptions, 'name'> {
-  /** Name of the node. */
+  /** The Kubernetes node name. */
   readonly node: string;
-  /** Of this boot: what was announced in another is not taken over. */
+  /** The current boot id. Registrations from an earlier boot are not taken over. */
   readonly bootId: string;
   readonly api: KubernetesApi;
   readonly files: MachineFiles;
-  /** Asked when told to stop: true when the whole machine stops, and its pods with it. */
+  /** Called on shutdown. True if the whole machine is stopping, and its pods with it. */
   readonly isMachineStopping: () => Promise<boolean>;
 }
 
-const EVERY_MS = 10_000;
+const INTERVAL_MS = 10_000;
 
 /**
- * Announces the pods of this node that serve, under a lease, and makes their readiness gates say the same; has the units
- * run whose places pods keep. A restart of the agent withdraws nothing: keys outlive it by their lease, and the next takes them over.
+ * Registers this node's serving pods under an etcd lease, syncs their readiness gates, and runs the systemd units of
+ * placeholder pods. Restarting the agent deregisters nothing: the keys live until the lease expires, and the new
+ * process takes them over.
  */
 export async function runPresence(options: PresenceOptions): Promise<void> {
   const { signal, api, node, files } = options;
-  const bell = new Bell();
+  const trigger = new Bell();
   const pods = new NodePods(api, node);
   const gates = new ReadinessGates(api, signal, () => pods.onChange());
   const units = new ServiceUnits(files, node, () => pods.onChange());
   pods.onChange = () => {
     gates.keep(pods.all());
     units.keep(pods.all());
-    bell.ring();
+    trigger.ring();
   };
   await Promise.all([
     pods.follow(signal),
     keepSessions({ ...options, name: 'presence' }, async (session) => {
       const lease = await holdLease(session, LEASE_SECONDS);
-      const keys = new PresenceKeys(options, session, lease);
+      const keys = new RegistrationKeys(options, session, lease);
       try {
-        await makeRounds({ bell, signal: session.signal, everyMs: EVERY_MS }, () => keys.round(pods));
+        await makeRounds({ bell: trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
+          keys.round(pods),
+        );
       } finally {
         if (signal.aborted && (await options.isMachineStopping())) await keys.withdrawAll();
       }
@@ -54,14 +57,14 @@ export async function runPresence(options: PresenceOptions): Promise<void> {
   ]);
 }
 
-/** What lies below `/nodes/<node>/`, in one session. */
-class PresenceKeys {
+/** Manages the keys under `/nodes/<node>/` for one session. */
+class RegistrationKeys {
   readonly #options: PresenceOptions;
   readonly #client: Session['client'];
   readonly #lease: Lease;
-  /** Keys that this session's lease bears. */
-  readonly #ours = new Map<string, string>();
-  #said = '';
+  /** The keys that are attached to this session's lease. */
+  readonly #leasedKeys = new Map<string, string>();
+  #lastLogged = '';
 
   constructor(options: PresenceOptions, { client }: Session, lease: Lease) {
     this.#options = options;
@@ -72,13 +75,13 @@ class PresenceKeys {
   async round(pods: NodePods): Promise<undefined> {
     const prefix = nodePrefix(this.#options.node);
     const { below } = await readBelow(this.#client, [prefix]);
-    const there = new Map((below.get(prefix) ?? []).map(({ key, value }) => [key, value]));
-    const wanted = pods.isKnown ? this.#announced(pods.all()) : this.#inherited(there);
+    const existing = new Map((below.get(prefix) ?? []).map(({ key, value }) => [key, value]));
+    const wanted = pods.isKnown ? this.#registrationsOf(pods.all()) : this.#inherited(existing);
     const mark = agentKey(this.#options.node);
-    wanted.set(mark, this.#ours.get(mark) ?? this.#mark());
-    const gone = [...there.keys()].filter((key) => !wanted.has(key));
+    wanted.set(mark, this.#leasedKeys.get(mark) ?? this.#agentRecord());
+    const gone = [...existing.keys()].filter((key) => !wanted.has(key));
     const put = [...wanted].filter(
-      ([key, value]) => there.get(key) !== value || this.#ours.get(key) !== value,
+      ([key, value]) => existing.get(key) !== value || this.#leasedKeys.get(key) !== value,
     );
     if (gone.length === 0 && put.length === 0) return;
     const lease = await this.#lease.grant();
@@ -88,44 +91,44 @@ class PresenceKeys {
       })),
       ...gone.map(remove),
     ]);
-    for (const key of gone) this.#ours.delete(key);
-    for (const [key, value] of put) this.#ours.set(key, value);
+    for (const key of gone) this.#leasedKeys.delete(key);
+    for (const [key, value] of put) this.#leasedKeys.set(key, value);
   }
 
-  /** So that nobody is sent here while the machine ends its pods; the agent's own key stays, or it would be silence. */
+  /** Deregisters all pods before the machine stops them. The agent's key stays, or the node would look unresponsive. */
   async withdrawAll(): Promise<void> {
-    const instances = [...this.#ours.keys()].filter((key) => parseNodeKey(key).kind === 'instance');
+    const instances = [...this.#leasedKeys.keys()].filter((key) => parseNodeKey(key).kind === 'instance');
     for (const key of instances) await this.#client.delete().key(key).exec();
   }
 
-  #mark = (): string => JSON.stringify({ bootId: this.#options.bootId, at: new Date().toISOString() });
+  #agentRecord = (): string => JSON.stringify({ bootId: this.#options.bootId, at: new Date().toISOString() });
 
-  #announced(pods: readonly Pod[]): Map<string, string> {
+  #registrationsOf(pods: readonly Pod[]): Map<string, string> {
     const wanted = new Map<string, string>();
     const problems: string[] = [];
     for (const pod of pods.filter(isServing)) {
       const { name, uid } = pod.metadata;
-      const announcement = announcementOf(pod);
-      if (typeof announcement === 'string') problems.push(`cannot announce pod "${name}": ${announcement}`);
+      const registration = announcementOf(pod);
+      if (typeof registration === 'string') problems.push(`cannot register pod "${name}": ${registration}`);
       else {
-        const value: Presence = { address: announcement.address, pod: name, uid };
+        const value: Presence = { address: registration.address, pod: name, uid };
         wanted.set(
-          presenceKey(this.#options.node, announcement.service, announcement.number),
+          presenceKey(this.#options.node, registration.service, registration.number),
           JSON.stringify(value),
         );
       }
     }
-    const said = problems.join('\n');
-    if (said !== '' && said !== this.#said) console.error(said);
-    this.#said = said;
+    const message = problems.join('\n');
+    if (message !== '' && message !== this.#lastLogged) console.error(message);
+    this.#lastLogged = message;
     return wanted;
   }
 
-  /** Until the API server has answered: what an agent of this boot announced, as it stands. */
-  #inherited(there: ReadonlyMap<string, string>): Map<string, string> {
-    const mark = there.get(agentKey(this.#options.node));
+  /** Until the API server has responded, keep the registrations that were written during this boot. */
+  #inherited(existing: ReadonlyMap<string, string>): Map<string, string> {
+    const mark = existing.get(agentKey(this.#options.node));
     if (mark === undefined || bootOf(mark) !== this.#options.bootId) return new Map();
-    return new Map([...there].filter(([key]) => parseNodeKey(key).kind === 'instance'));
+    return new Map([...existing].filter(([key]) => parseNodeKey(key).kind === 'instance'));
   }
 }
 

@@ -11,44 +11,44 @@ import { announcementOf, type Announcement } from './pod.ts';
 
 const run = promisify(execFile);
 
-/** Gone with a reboot, as the pods' networks are: the kubelet makes others, and units are started in those. */
+/** Cleared on reboot, like the pods' network namespaces. Units then start in the new namespaces. */
 const SYSTEMD = '/run/systemd/system';
-const OURS = /^(.+@\d+\.service)\.d$/;
-const AGAIN_MS = 2_000;
+const DROP_IN_FOLDER = /^(.+@\d+\.service)\.d$/;
+const RETRY_MS = 2_000;
 
 interface Instance extends Announcement {
   readonly pod: Pod;
 }
 
-/** Has the units run whose places the pods of this node keep, each in the network of its pod, and no others. */
+/** Runs one systemd unit for each placeholder pod on this node, in the pod's network namespace, and stops the rest. */
 export class ServiceUnits {
   readonly #files: MachineFiles;
   readonly #node: string;
-  readonly #again: () => void;
-  /** What each unit was started for by this process. */
+  readonly #requeue: () => void;
+  /** For each unit that this process started, the uid and address of its pod. */
   readonly #started = new Map<string, string>();
   readonly #busy = new Set<string>();
-  readonly #said = new Map<string, string>();
+  readonly #lastLogged = new Map<string, string>();
 
-  /** @param again called when a unit is to be looked at once more */
+  /** @param again called when the units should be reconciled again */
   constructor(files: MachineFiles, node: string, again: () => void) {
     this.#files = files;
     this.#node = node;
-    this.#again = again;
+    this.#requeue = again;
   }
 
-  /** @param pods all of this node, as the API server has them */
+  /** @param pods all service pods on this node */
   keep(pods: readonly Pod[]): void {
     const wanted = new Map(pods.flatMap(instanceOf));
-    const there = this.#files.list(SYSTEMD).flatMap((name) => {
-      const unit = OURS.exec(name)?.[1];
+    const existing = this.#files.list(SYSTEMD).flatMap((name) => {
+      const unit = DROP_IN_FOLDER.exec(name)?.[1];
       return unit !== undefined && this.#dropIn(unit) !== undefined ? [unit] : [];
     });
-    for (const unit of new Set([...there, ...wanted.keys()])) {
+    for (const unit of new Set([...existing, ...wanted.keys()])) {
       const instance = wanted.get(unit);
-      const isRight = instance !== undefined && this.#started.get(unit) === keyOf(instance);
-      // One that stops slowly keeps none of the others waiting.
-      if (!isRight && !this.#busy.has(unit)) void this.#change(unit, instance);
+      const isUpToDate = instance !== undefined && this.#started.get(unit) === keyOf(instance);
+      // Not awaited, so a unit that stops slowly does not delay the others.
+      if (!isUpToDate && !this.#busy.has(unit)) void this.#change(unit, instance);
     }
   }
 
@@ -56,22 +56,22 @@ export class ServiceUnits {
     this.#busy.add(unit);
     let pause = 0;
     try {
-      await this.#bring(unit, instance);
-      this.#said.delete(unit);
+      await this.#reconcileUnit(unit, instance);
+      this.#lastLogged.delete(unit);
     } catch (error) {
-      const why = `cannot ${instance ? 'start' : 'stop'} ${unit}: ${(error as Error).message}`;
-      if (this.#said.get(unit) !== why) console.error(why);
-      this.#said.set(unit, why);
-      pause = AGAIN_MS;
+      const message = `cannot ${instance ? 'start' : 'stop'} ${unit}: ${(error as Error).message}`;
+      if (this.#lastLogged.get(unit) !== message) console.error(message);
+      this.#lastLogged.set(unit, message);
+      pause = RETRY_MS;
     }
     this.#busy.delete(unit);
-    setTimeout(this.#again, pause).unref();
+    setTimeout(this.#requeue, pause).unref();
   }
 
-  /** A unit that runs for this very pod already goes on, also when the agent is another. */
-  async #bring(unit: string, instance: Instance | undefined): Promise<void> {
+  /** Starts, replaces or stops a unit. One that already runs for the same pod keeps running, even across agent restarts. */
+  async #reconcileUnit(unit: string, instance: Instance | undefined): Promise<void> {
     const path = `${SYSTEMD}/${unit}.d`;
-    const text = instance && (await this.#textFor(instance));
+    const text = instance && (await this.#renderDropIn(instance));
     const before = this.#dropIn(unit);
     if (before !== undefined && before !== text) {
       this.#started.delete(unit);
@@ -87,8 +87,8 @@ export class ServiceUnits {
 
   #dropIn = (unit: string): string | undefined => this.#files.read(`${SYSTEMD}/${unit}.d/zonewright.conf`);
 
-  /** What the template is told of this instance. */
-  async #textFor({ service, number, address, pod }: Instance): Promise<string> {
+  /** Renders the drop-in that configures the template unit for this instance. */
+  async #renderDropIn({ service, number, address, pod }: Instance): Promise<string> {
     if (this.#files.read(templatePath(service)) === undefined)
       throw new Error(`the image of this machine has no ${templatePath(service)}`);
     const about = { SERVICE: service, INSTANCE: number, NODE: this.#node, ADDRESS: address.split(':')[0] };
@@ -108,25 +108,25 @@ export class ServiceUnits {
       'CapabilityBoundingSet=~CAP_SYS_ADMIN CAP_SYS_PTRACE CAP_SYS_MODULE CAP_SYS_RAWIO CAP_MKNOD',
       'InaccessiblePaths=-/run/containerd -/var/lib/kubelet -/etc/kubernetes -/var/lib/containerd',
       'TemporaryFileSystem=/run/zonewright:ro /var/lib/zonewright:ro /etc/zonewright:ro',
-      ...givenTo(pod).map((paths) => `BindReadOnlyPaths=${paths}`),
+      ...bindMountsOf(pod).map((paths) => `BindReadOnlyPaths=${paths}`),
       '',
     ].join('\n');
   }
 
-  /** Containerd knows it as that of the pod's first container; one that was replaced is no longer there. */
+  /** Finds a pod's network namespace through its sandbox container. A replaced sandbox's namespace no longer exists. */
   async #networkOf(uid: string): Promise<string> {
     const ctr = (...args: string[]) => run('ctr', ['--namespace', 'k8s.io', 'containers', ...args]);
-    const first = `labels."io.kubernetes.pod.uid"=="${uid}",labels."io.cri-containerd.kind"==sandbox`;
-    const { stdout } = await ctr('ls', '--quiet', first);
+    const sandboxFilter = `labels."io.kubernetes.pod.uid"=="${uid}",labels."io.cri-containerd.kind"==sandbox`;
+    const { stdout } = await ctr('ls', '--quiet', sandboxFilter);
     for (const id of stdout.split('\n').filter((line) => line !== '')) {
       const [, path] = /"path":\s*"([^"]+\/netns\/[^"]+)"/.exec((await ctr('info', id)).stdout) ?? [];
       if (path !== undefined && existsSync(this.#files.at(path))) return path;
     }
-    throw new Error(`containerd knows no network of pod ${uid}`);
+    throw new Error(`containerd has no network namespace for pod ${uid}`);
   }
 }
 
-/** The instance whose place a pod keeps; none while it has no address, or once it is to go. */
+/** The instance that a placeholder pod stands for. Empty while the pod has no address or is being deleted. */
 function instanceOf(pod: Pod): [unit: string, instance: Instance][] {
   const { labels, deletionTimestamp } = pod.metadata;
   if (labels[UNIT_LABEL] === undefined || deletionTimestamp !== undefined) return [];
@@ -134,19 +134,21 @@ function instanceOf(pod: Pod): [unit: string, instance: Instance][] {
   return typeof about === 'string' ? [] : [[unitName(about.service, about.number), { ...about, pod }]];
 }
 
-/** Nothing that systemd would read as more than a path, and nothing else of the machine. */
+/** Bind mounts must be plain paths without systemd syntax, inside the credentials or secrets folder. */
 const PLAIN = /^[\w./-]+$/;
-const isGiven = (path: string): boolean =>
+const isAllowedSource = (path: string): boolean =>
   PLAIN.test(path) &&
   !path.includes('..') &&
   [CREDENTIALS, SECRETS].some((one) => path.startsWith(`${one}/`));
 
-/** Folders with what the node was given for it, where containers would see them. The pod has an address: they are there. */
-const givenTo = ({ spec }: Pod): string[] =>
+/** The pod's credential and secret mounts as `source:target`. The sources exist once the pod has an address. */
+const bindMountsOf = ({ spec }: Pod): string[] =>
   spec.containers.flatMap(({ volumeMounts }) =>
     volumeMounts.flatMap(({ name, mountPath }) => {
       const { path } = spec.volumes.find((one) => one.name === name)?.hostPath ?? {};
-      return path !== undefined && isGiven(path) && PLAIN.test(mountPath) ? [`${path}:${mountPath}`] : [];
+      return path !== undefined && isAllowedSource(path) && PLAIN.test(mountPath)
+        ? [`${path}:${mountPath}`]
+        : [];
     }),
   );
 

@@ -1,6 +1,7 @@
 /**
- * `PUT /<host>/claim` takes the token once, for the hash of a secret that the host has made. With that secret it may then read
- * and write at `/<host>/<key>` what an instance may in its prefix. Both only from the address that it was invited at.
+ * The zone store relay for non-EC2 hosts. `PUT /<host>/claim` exchanges the one-time join token for the hash of a secret
+ * that the host generated. With that secret, the host reads and writes `/<host>/<key>` with the same access that an EC2
+ * instance has to its prefix. All requests must come from the address in the host's invitation.
  */
 import { sha256Hex } from '../../domain/hash.ts';
 import type { MachineConfig } from '../../domain/machine-config.ts';
@@ -13,55 +14,58 @@ import type { MachineStore } from '../host/store.ts';
 export interface Asked {
   readonly path: string;
   readonly from: string;
-  /** Token or secret. */
+  /** The join token or the host's secret. */
   readonly bearer: string;
-  /** What it puts; absent where it reads. */
+  /** The body of a PUT; absent for a GET. */
   readonly body?: string | undefined;
 }
 
-type Answer = readonly [status: number, text: string];
+type RelayResponse = readonly [status: number, text: string];
 type Store = Pick<MachineStore, 'get' | 'put'>;
 
-const WRITTEN = /^(phase\.json|log|csr\/[\w.@-]+\.pem)$/;
-const READ = /^(certificates|secrets\/[\w.@-]+)\.json$/;
+const WRITABLE_KEYS = /^(phase\.json|log|csr\/[\w.@-]+\.pem)$/;
+const READABLE_KEYS = /^(certificates|secrets\/[\w.@-]+)\.json$/;
 
 export async function relay(
   store: Store,
   { zone, storePrefix }: Pick<MachineConfig, 'zone' | 'storePrefix'>,
-  asked: Asked,
-): Promise<Answer> {
-  const { path, from, bearer, body } = asked;
+  request: Asked,
+): Promise<RelayResponse> {
+  const { path, from, bearer, body } = request;
   const [, id = '', key = ''] = /^\/([^/]+)\/(.+)$/.exec(path) ?? [];
   const keys = hostKeys(zone, id);
   const text = isHost(id) ? await store.get(keys.invitation) : undefined;
   if (text === undefined)
     return [410, `${zone} expects no such host: its join has not begun or has failed, or it was removed`];
   const invitation = readStored(invitationSchema, text, keys.invitation);
-  if (from !== invitation.address) return [403, `it was invited at another address than ${from}`];
-  if (key === 'claim') return claim(store, keys.claim, invitation, asked);
-  if (sha256Hex(bearer) !== (await store.get(keys.claim))) return [403, 'that is not its secret'];
+  if (from !== invitation.address) return [403, `the host was invited at another address than ${from}`];
+  if (key === 'claim') return claim(store, keys.claim, invitation, request);
+  if (sha256Hex(bearer) !== (await store.get(keys.claim))) return [403, 'wrong secret for this host'];
   const own = key.startsWith(OWN_KEYS.prefix) ? key.slice(OWN_KEYS.prefix.length) : '';
-  if (body !== undefined && WRITTEN.test(own))
+  if (body !== undefined && WRITABLE_KEYS.test(own))
     return store.put(invitation.prefix + own, body).then(() => [200, '']);
   const isCommon = key === servicesAuthorityKey({ facts: { storePrefix }, zone });
-  if (body !== undefined || !(isCommon || READ.test(own))) return [403, 'that is nothing of a host'];
+  if (body !== undefined || !(isCommon || READABLE_KEYS.test(own)))
+    return [403, 'hosts may not access this key'];
   const found = await store.get(isCommon ? key : invitation.prefix + own);
   return found === undefined ? [404, ''] : [200, found];
 }
 
-/** The same host may ask again, whose answer was lost or whose script is run once more. */
+/** The same host may repeat its claim, in case the response was lost or its script is run again. */
 async function claim(
   store: Store,
   key: string,
   { tokenSha256, expiresAt }: { readonly tokenSha256: string; readonly expiresAt: string },
   { bearer, body = '' }: Asked,
-): Promise<Answer> {
-  if (sha256Hex(bearer) !== tokenSha256) return [403, 'that is not its token'];
+): Promise<RelayResponse> {
+  if (sha256Hex(bearer) !== tokenSha256) return [403, 'wrong join token for this host'];
   if (!/^[0-9a-f]{64}$/.test(body)) return [400, 'expected the SHA-256 of a secret'];
   const claimed = await store.get(key);
-  if (claimed !== undefined) return claimed === body ? [200, ''] : [403, 'its token has been used'];
-  if (Date.now() > Date.parse(expiresAt)) return [403, `its token has expired at ${expiresAt}`];
-  // Of two at the same moment S3 refuses one, which asks again and is told.
+  if (claimed !== undefined)
+    return claimed === body ? [200, ''] : [403, 'cannot admit the host: its token has been used'];
+  if (Date.now() > Date.parse(expiresAt))
+    return [403, `cannot admit the host: its token has expired at ${expiresAt}`];
+  // S3 rejects one of two concurrent claims. That caller retries and learns that the token has been used.
   await store.put(key, body, { ifNew: true });
   return [200, ''];
 }

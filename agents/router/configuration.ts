@@ -5,15 +5,15 @@ import type { HaproxyProcess, Loaded } from './haproxy-process.ts';
 import { changeServers, routesBy } from './servers.ts';
 
 const LOAD_MS = 10_000;
-/** A process that has seen so many instances go is followed by another, once nothing has changed for a while. */
-const MOST_GONE = 100;
+/** HAProxy keeps removed servers in memory. Beyond this many it is reloaded, once the config has been stable. */
+const MAX_REMOVED_SERVERS = 100;
 const QUIET_MS = 60_000;
 
-/** The file that HAProxy loads, also when it starts by itself: always one that was checked. */
+/** Manages HAProxy's config file. The file is always valid, because HAProxy also loads it when it restarts. */
 export class RouterConfiguration {
   readonly #file: string;
   readonly #haproxy: HaproxyProcess;
-  /** When HAProxy was last told something else, milliseconds since the epoch. */
+  /** When the config last changed, in milliseconds since the epoch. */
   changedAt = 0;
 
   constructor(file: string, haproxy: HaproxyProcess) {
@@ -30,20 +30,20 @@ export class RouterConfiguration {
     }
   }
 
-  /** Where there is none yet, so that HAProxy can start. */
+  /** Writes an initial config if there is none, so that HAProxy can start. */
   ensure(config: string): void {
     if (this.read() === undefined) this.#write(config);
   }
 
-  /** False where only instances come and go: HAProxy takes those from commands. */
+  /** False if only servers were added or removed, which HAProxy's runtime API can apply. */
   needsReload(config: string): boolean {
     return describedIn(this.read() ?? '') !== describedIn(config);
   }
 
   /**
-   * Makes HAProxy route by this text, if it does not yet.
+   * Makes HAProxy use this config, unless it already does.
    *
-   * @throws {Error} when HAProxy refuses it or does not load it; what was loaded before stays, in the file as well
+   * @throws {Error} if HAProxy rejects or fails to load the config; the previous one then stays loaded and in the file
    */
   async load(config: string): Promise<Loaded> {
     const before = this.read();
@@ -52,22 +52,22 @@ export class RouterConfiguration {
     if (!this.needsReload(config)) {
       const changed = await changeServers(this.#haproxy, await this.#running(), config);
       if (changed !== undefined) {
-        // It has taken each of these instances, so it takes them from the file as well.
+        // HAProxy accepted each server through the runtime API, so the file needs no validation.
         if (isNew) this.#write(config);
-        return this.#isWorn(changed) ? this.#reload(changed, config, config) : changed;
+        return this.#hasManyRemovedServers(changed) ? this.#reload(changed, config, config) : changed;
       }
     }
-    if (isNew) await this.#adopt(config);
-    const now = await this.#running();
-    return routesBy(now.current, config) ? now : this.#reload(now, config, before);
+    if (isNew) await this.#validateAndWrite(config);
+    const running = await this.#running();
+    return routesBy(running.current, config) ? running : this.#reload(running, config, before);
   }
 
-  #isWorn({ current }: Loaded): boolean {
+  #hasManyRemovedServers({ current }: Loaded): boolean {
     const gone = [...(current?.servers.values() ?? [])].filter(({ isOut }) => isOut).length;
-    return gone > MOST_GONE && Date.now() - this.changedAt > QUIET_MS;
+    return gone > MAX_REMOVED_SERVERS && Date.now() - this.changedAt > QUIET_MS;
   }
 
-  /** @throws {Error} when HAProxy does not answer */
+  /** @throws {Error} if HAProxy does not respond */
   #running(): Promise<Loaded> {
     return this.#haproxy.loadedWithin(LOAD_MS, ({ current }) => current !== undefined);
   }
@@ -80,10 +80,10 @@ export class RouterConfiguration {
     );
     if (routesBy(loaded.current, config)) return loaded;
     if (before !== undefined && before !== config) this.#write(before);
-    throw new Error('haproxy has not loaded the configuration, though it took it for right');
+    throw new Error('haproxy validated the configuration but did not load it');
   }
 
-  async #adopt(config: string): Promise<void> {
+  async #validateAndWrite(config: string): Promise<void> {
     const candidate = `${this.#file}.new`;
     writeDurably(candidate, config);
     await this.#haproxy.check(candidate);
@@ -91,16 +91,16 @@ export class RouterConfiguration {
   }
 
   /**
-   * Which of these ports another program has. HAProxy would pause what it serves while it tries to take one, and load
-   * nothing at all.
+   * Returns the ports that another program is listening on. HAProxy would pause its traffic while it tries to bind such a
+   * port, and then fail the whole reload.
    */
   async taken(ports: readonly number[], bind = ''): Promise<readonly number[]> {
     const own = new Set(
       [...(this.read() ?? '').matchAll(/^ {2}bind \S*:(\d+)$/gm)].map(([, port]) => Number(port)),
     );
-    const asked = ports.filter((port) => !own.has(port));
-    const free = await Promise.all(asked.map((port) => isFree(bind, port)));
-    return asked.filter((_, at) => !free[at]);
+    const newPorts = ports.filter((port) => !own.has(port));
+    const free = await Promise.all(newPorts.map((port) => isFree(bind, port)));
+    return newPorts.filter((_, at) => !free[at]);
   }
 
   #write(config: string): void {
@@ -119,7 +119,7 @@ function writeDurably(path: string, text: string): void {
   }
 }
 
-/** Ports that only root may try are left to HAProxy. */
+/** Privileged ports, which this process cannot test, count as free. */
 function isFree(bind: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();

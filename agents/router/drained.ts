@@ -1,26 +1,26 @@
 import type { Loaded } from './haproxy-process.ts';
 
-/** What is known of a process of HAProxy. */
-interface Known {
-  /** Last revision that it routed by. */
+/** The routing state of one HAProxy process. */
+interface ProcessState {
+  /** The last revision that the process routed by. */
   until: number;
-  /** Instances that it sends nothing new to, each with the last revision by which it did. */
+  /** The servers in maintenance, each with the last revision at which it still received traffic. */
   readonly out: Map<string, number>;
 }
 
-/** Which revisions HAProxy routes by: its processes, and the connections to instances that were taken out of them. */
+/** Tracks the revisions that HAProxy still serves, through old processes and open connections to removed servers. */
 export class Drained {
-  readonly #known = new Map<string, Known>();
-  /** Highest revision that is loaded. */
+  readonly #known = new Map<string, ProcessState>();
+  /** The highest revision that is loaded. */
   revision = 0;
-  /** Highest revision older than which nobody is sent anywhere. */
+  /** The oldest revision still in use. No connection uses routing from before it. */
   drained = 0;
   isDraining = false;
 
-  /** @param revision what the current process routes by */
+  /** @param revision the revision that the current process routes by */
   note({ current, former }: Loaded, revision: number): void {
     if (current === undefined) return;
-    const routes = this.#of(current.pid);
+    const routes = this.#stateOf(current.pid);
     for (const [name, { isOut }] of current.servers) {
       if (!isOut) routes.out.delete(name);
       else if (!routes.out.has(name)) routes.out.set(name, this.revision);
@@ -30,7 +30,7 @@ export class Drained {
     const processes = [current, ...former];
     this.drained = Math.min(
       ...processes.flatMap(({ pid, servers }) => {
-        const { until, out } = this.#of(pid);
+        const { until, out } = this.#stateOf(pid);
         const open = [...out].filter(([name]) => servers.get(name)?.connections !== 0);
         return [until, ...open.map(([, last]) => last)];
       }),
@@ -40,8 +40,8 @@ export class Drained {
       if (!processes.some((one) => one.pid === pid)) this.#known.delete(pid);
   }
 
-  /** Of a process that another agent, before this one, has loaded nothing is known. */
-  #of(pid: string): Known {
+  /** A process that an earlier run of the agent loaded has an unknown revision, and counts as 0. */
+  #stateOf(pid: string): ProcessState {
     const known = this.#known.get(pid) ?? { until: 0, out: new Map<string, number>() };
     this.#known.set(pid, known);
     return known;

@@ -5,34 +5,34 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
-/** An instance as a process of HAProxy has it. */
+/** The state of a service instance in an HAProxy process. */
 export interface ServerState {
   readonly address: string;
-  /** Nothing new is sent to it. */
+  /** True if the server is in maintenance and gets no new requests. */
   readonly isOut: boolean;
   readonly connections: number;
 }
 
 export interface RouterProcess {
   readonly pid: string;
-  /** `description` of the configuration that it has loaded. */
+  /** The `description` directive of the loaded config. */
   readonly description: string | undefined;
-  /** Instances of services by `<backend>/<server>`. */
+  /** Service instances by `<backend>/<server>`. */
   readonly servers: ReadonlyMap<string, ServerState>;
 }
 
 export interface Loaded {
-  /** The process that takes new connections; absent while there is none. */
+  /** The process that accepts new connections, if there is one. */
   readonly current: RouterProcess | undefined;
-  /** Those that were followed and still have connections. */
+  /** Old processes that still have connections after a reload. */
   readonly former: readonly RouterProcess[];
 }
 
-const ANSWER_MS = 2_000;
-/** Of 16 KiB, which is what it reads at once. */
-const LONGEST = 12_000;
+const TIMEOUT_MS = 2_000;
+/** Maximum length of a command line. HAProxy's buffer holds 16 KiB. */
+const MAX_LINE_LENGTH = 12_000;
 
-/** What the router agent needs of HAProxy, whose master it asks by its socket. */
+/** Controls HAProxy through its master socket. */
 export class HaproxyProcess {
   readonly #program: string;
   readonly #masterSocket: string;
@@ -42,51 +42,51 @@ export class HaproxyProcess {
     this.#masterSocket = masterSocket;
   }
 
-  /** @throws {Error} with HAProxy's own words where it would not load the file */
+  /** Validates a config file. @throws {Error} with HAProxy's alerts if the file is invalid */
   async check(file: string): Promise<void> {
     try {
       await run(this.#program, ['-c', '-q', '-f', file], { timeout: 10_000 });
     } catch (error) {
       const { killed, stderr } = error as { killed?: boolean; stderr?: string };
-      // On a busy machine; it is asked again.
-      if (killed) throw new Error('haproxy has not judged the configuration in time', { cause: error });
-      const said = stderr ?? '';
-      const alerts = said.split('\n').filter((line) => line.startsWith('[ALERT]'));
+      // Can happen on a busy machine. The caller retries.
+      if (killed) throw new Error('haproxy timed out validating the configuration', { cause: error });
+      const output = stderr ?? '';
+      const alerts = output.split('\n').filter((line) => line.startsWith('[ALERT]'));
       throw new Error(`haproxy refuses the configuration: ${alerts.join(' ').slice(0, 1_000)}`, {
         cause: error,
       });
     }
   }
 
-  /** Asks the master to load its file; returns before it has. */
+  /** Requests a reload, and returns before it has finished. */
   async reload(): Promise<void> {
-    await this.#ask('reload');
+    await this.#send('reload');
   }
 
-  /** @throws {Error} when the master does not answer, as while it loads */
+  /** @throws {Error} if the master does not respond, for example during a reload */
   async loaded(): Promise<Loaded> {
-    const { workers, former } = readProcesses(await this.#ask('show proc'));
+    const { workers, former } = readProcesses(await this.#send('show proc'));
     const [current] = workers;
     return {
-      current: current === undefined ? undefined : await this.#look(current),
-      former: await Promise.all(former.map((pid) => this.#look(pid))),
+      current: current === undefined ? undefined : await this.#readProcess(current),
+      former: await Promise.all(former.map((pid) => this.#readProcess(pid))),
     };
   }
 
-  /** Has a process do these, one after the other. What came of it is to be seen by `loaded`. */
+  /** Sends runtime API commands to a process, in order. Use `loaded` to check their effect. */
   async command({ pid }: Pick<RouterProcess, 'pid'>, commands: readonly string[]): Promise<void> {
     let line = '';
     for (const command of commands) {
-      if (line.length + command.length > LONGEST) {
-        await this.#ask(`@!${pid}${line}`);
+      if (line.length + command.length > MAX_LINE_LENGTH) {
+        await this.#send(`@!${pid}${line}`);
         line = '';
       }
       line += `; ${command}`;
     }
-    if (line !== '') await this.#ask(`@!${pid}${line}`);
+    if (line !== '') await this.#send(`@!${pid}${line}`);
   }
 
-  /** What is loaded once the master answers again. @throws {Error} when it does not in `ms` */
+  /** Polls until `isDone` or for `ms`, and returns the last state. @throws {Error} if the master is still unresponsive */
   async loadedWithin(ms: number, isDone: (loaded: Loaded) => boolean): Promise<Loaded> {
     const until = Date.now() + ms;
     for (;;) {
@@ -100,50 +100,52 @@ export class HaproxyProcess {
     }
   }
 
-  async #look(pid: string): Promise<RouterProcess> {
-    const answer = await this.#ask(`@!${pid}; show info; show stat -1 4 -1`);
-    const [, description] = /^description: (.*)$/m.exec(answer) ?? [];
-    return { pid, description, servers: readServers(answer) };
+  async #readProcess(pid: string): Promise<RouterProcess> {
+    const response = await this.#send(`@!${pid}; show info; show stat -1 4 -1`);
+    const [, description] = /^description: (.*)$/m.exec(response) ?? [];
+    return { pid, description, servers: readServers(response) };
   }
 
-  #ask(command: string): Promise<string> {
+  #send(command: string): Promise<string> {
     return new Promise((resolve, reject) => {
-      let said = '';
-      // The answer ends once the question has.
+      let output = '';
+      // Half-close the socket: HAProxy ends its response only after the request has ended.
       const socket = connect({ path: this.#masterSocket, allowHalfOpen: true }, () =>
         socket.end(`${command}\n`),
       );
       socket.setEncoding('utf8');
-      socket.setTimeout(ANSWER_MS, () => socket.destroy(new Error(`haproxy does not answer "${command}"`)));
-      socket.on('data', (text: string) => (said += text));
-      socket.once('end', () => resolve(said));
+      socket.setTimeout(TIMEOUT_MS, () =>
+        socket.destroy(new Error(`haproxy did not respond to "${command}"`)),
+      );
+      socket.on('data', (text: string) => (output += text));
+      socket.once('end', () => resolve(output));
       socket.once('error', (error) =>
-        reject(new Error(`cannot ask haproxy: ${error.message}`, { cause: error })),
+        reject(new Error(`cannot reach haproxy's master socket: ${error.message}`, { cause: error })),
       );
     });
   }
 }
 
-/** Reads `show proc`: pids of the workers, and of those that a reload has left to end. */
-export function readProcesses(answer: string): { readonly workers: string[]; readonly former: string[] } {
+/** Parses `show proc` into the pids of the current workers and of the old ones that are finishing after a reload. */
+export function readProcesses(response: string): { readonly workers: string[]; readonly former: string[] } {
   const workers: string[] = [];
   const former: string[] = [];
   let section: string[] | undefined;
-  for (const line of answer.split('\n')) {
+  for (const line of response.split('\n')) {
     if (line.startsWith('#')) section = { '# workers': workers, '# old workers': former }[line.trim()];
     const [, pid] = /^(\d+)\s+worker\s/.exec(line) ?? [];
     if (pid !== undefined) section?.push(pid);
   }
-  if (!/^\d+\s+master\s/m.test(answer))
-    throw new Error(`cannot read what haproxy answers: ${answer.slice(0, 200)}`);
+  if (!/^\d+\s+master\s/m.test(response))
+    throw new Error(`cannot parse haproxy's response: ${response.slice(0, 200)}`);
   return { workers, former };
 }
 
-const OF_SERVICE = /^service_/;
+const SERVICE_BACKEND = /^service_/;
 
-/** Reads `show stat`: lines of values, separated by commas, below one with their names. */
-export function readServers(answer: string): ReadonlyMap<string, ServerState> {
-  const lines = answer.split('\n');
+/** Parses the CSV output of `show stat`. */
+export function readServers(response: string): ReadonlyMap<string, ServerState> {
+  const lines = response.split('\n');
   const head = lines.findIndex((line) => line.startsWith('# pxname,'));
   const names = (lines[head] ?? '').slice(2).split(',');
   const at = (name: string) => names.indexOf(name);
@@ -157,7 +159,7 @@ export function readServers(answer: string): ReadonlyMap<string, ServerState> {
   const rows = head < 0 ? [] : lines.slice(head + 1).map((line) => line.split(','));
   return new Map(
     rows
-      .filter((row) => OF_SERVICE.test(row[backend] ?? ''))
+      .filter((row) => SERVICE_BACKEND.test(row[backend] ?? ''))
       .map((row) => [
         `${row[backend]}/${row[server]}`,
         {

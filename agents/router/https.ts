@@ -4,11 +4,11 @@ import { basename, join } from 'node:path';
 import type { RouterHttps } from '../../domain/discovery/haproxy-http.ts';
 
 export interface HttpsOptions extends Pick<RouterHttps, 'port' | 'hstsSeconds' | 'signIn'> {
-  /** What the agent of public certificates has there. */
+  /** The folder in which the HTTPS agent installs certificates. */
   readonly folder: string;
 }
 
-/** What there is of HTTPS at this moment: the certificates of this border, and how routers answer for new ones. */
+/** Reads the router's current HTTPS settings: this border's certificates, and the thumbprint for ACME challenges. */
 export function readHttps(
   { folder, ...settings }: HttpsOptions,
   thumbprint: string | undefined,

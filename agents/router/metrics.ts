@@ -1,4 +1,4 @@
-/** What Prometheus asks a border's agent: whether its router is up to date, and whether certificates of names are renewed. */
+/** The border agent's Prometheus metrics: whether the router is up to date, and whether renewals are overdue. */
 import { createServer } from 'node:http';
 import { Gauge, Registry } from 'prom-client';
 import { readPublicCertificates } from '../../domain/discovery/https.ts';
@@ -9,22 +9,22 @@ export class RouterMetrics {
   readonly #registry = new Registry();
   readonly #current = new Gauge({
     name: 'zonewright_router_current_timestamp_seconds',
-    help: 'When the router last routed by all that services announce',
+    help: "When the router's configuration last matched all service registrations",
     registers: [this.#registry],
   });
   readonly #late = new Gauge({
     name: CERTIFICATE_LATE,
-    help: 'From when on the certificate of a public name should have been renewed long ago',
+    help: 'When the renewal of the certificate of a public host name becomes overdue',
     labelNames: ['certificate'],
     registers: [this.#registry],
   });
 
   constructor() {
-    // Nobody knows how long it was behind before.
+    // Start at the current time, because any lag before this process started is unknown.
     this.#current.setToCurrentTime();
   }
 
-  /** @param https what the discovery etcd has of certificates */
+  /** @param https the certificate entries in the discovery etcd */
   note(https: readonly Entry[], isCurrent: boolean): void {
     if (isCurrent) this.#current.setToCurrentTime();
     this.#late.reset();

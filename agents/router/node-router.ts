@@ -1,4 +1,4 @@
-/** The router of a worker, for what runs in the zone: at the address of its own node, whatever becomes of borders. */
+/** A worker node's router for traffic inside the zone. It listens on the node's address and works without borders. */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,12 +11,12 @@ import { discoveryAccess } from '../host/settings.ts';
 import { HaproxyProcess } from './haproxy-process.ts';
 import { runRouter } from './router.ts';
 
-/** In what it differs from a border's: there may be hundreds, each with its own way to all instances. */
+/** The settings that differ from a border's router. A zone may have hundreds of these, each routing to all instances. */
 export const ofNode = (node: string, privateIp: string) => ({
   key: nodeRouterKey(node),
-  /** Rolls wait so long for a node that is gone. */
+  /** How long a roll waits for the router of a dead node. */
   leaseSeconds: 20,
-  /** It hears of changes; this is for what was missed. */
+  /** A watch delivers changes. This resync only catches missed ones. */
   everyMs: 60_000,
   settings: { bind: privateIp, isOneOfMany: true },
 });
@@ -29,7 +29,7 @@ export interface NodeRouter {
 }
 
 export async function runNodeRouter({ signal, config, node, privateIp }: NodeRouter): Promise<void> {
-  // The unit of HAProxy makes the folder, and waits for what is written there.
+  // HAProxy's unit creates the folder, then waits for the config file.
   while (!existsSync(dirname(ROUTER_FILE)) && !signal.aborted) await sleep(100);
   if (signal.aborted) return;
   const options = ofNode(node, privateIp);

@@ -20,52 +20,52 @@ import type { RouterMetrics } from './metrics.ts';
 import { readTold, withoutPorts, type Told } from './told.ts';
 
 export interface RouterOptions extends Omit<SessionOptions, 'name'> {
-  /** Where it reports, under a lease. */
+  /** The etcd key for the router's status report, which is written under a lease. */
   readonly key: string;
   readonly leaseSeconds?: number;
-  /** Where the configuration lies that HAProxy loads. */
+  /** Path of HAProxy's config file. */
   readonly file: string;
   readonly haproxy: HaproxyProcess;
   readonly settings: Omit<RouterSettings, 'https' | 'servicesAuthority'>;
-  /** Where the certificate of the authority lies by which services are known that speak TLS, if it does. */
+  /** Path of the CA certificate that verifies TLS services. The file may not exist. */
   readonly servicesAuthority: string;
-  /** Absent where the zone has none. */
+  /** Absent if the zone has no HTTPS. */
   readonly https?: HttpsOptions | undefined;
-  /** Absent where nobody asks for them. */
+  /** Absent if the zone is not monitored. */
   readonly metrics?: RouterMetrics | undefined;
-  /** It looks after this time though nothing was heard, milliseconds. */
+  /** Resync interval. */
   readonly everyMs?: number;
 }
 
-const EVERY_MS = 5_000;
-/** While former processes end, so that the report follows soon; ever more seldom, for one connection may last for hours. */
+const INTERVAL_MS = 5_000;
+/** First poll interval while connections drain. It grows over time, because a connection can last for hours. */
 const DRAINING_MS = 100;
-/** What changes so soon after something that needs a reload is loaded with it. */
-const GATHER_MS = 100;
-/** Reloads are at least this far apart, milliseconds: each leaves a process behind until its connections have ended. */
-const APART_MS = 500;
+/** Delay before a reload, so that changes in quick succession share it. */
+const DEBOUNCE_MS = 100;
+/** Minimum time between reloads. Each one leaves an old process running until its connections have ended. */
+const MIN_RELOAD_INTERVAL_MS = 500;
 
 /**
- * Keeps HAProxy routing by `/services/` and says how far it is, until told to stop. Without etcd HAProxy goes on with
- * what it has, over restarts of either.
+ * Keeps HAProxy in sync with `/services/` and reports the loaded revision, until aborted. If etcd is unavailable, HAProxy
+ * keeps its last config, even across restarts of the agent or of HAProxy.
  */
 export async function runRouter(options: RouterOptions): Promise<void> {
   const configuration = new RouterConfiguration(options.file, options.haproxy);
   configuration.ensure(renderHaproxy(new Map(), options.settings));
   const drained = new Drained();
-  const { leaseSeconds = LEASE_SECONDS, everyMs = EVERY_MS } = options;
+  const { leaseSeconds = LEASE_SECONDS, everyMs = INTERVAL_MS } = options;
   await keepSessions({ ...options, name: 'router' }, async (session) => {
     const lease = await holdLease(session, leaseSeconds);
     const router = new Router(options, configuration, drained, session, lease);
-    const bell = new Bell();
-    await watchPrefixes(session, prefixesOf(options), bell.ring);
-    await makeRounds({ bell, signal: session.signal, everyMs }, () => router.round());
+    const trigger = new Bell();
+    await watchPrefixes(session, prefixesOf(options), trigger.ring);
+    await makeRounds({ bell: trigger, signal: session.signal, everyMs }, () => router.round());
   });
 }
 
 const prefixesOf = ({ https }: RouterOptions): readonly string[] => (https ? [SERVICES, HTTPS] : [SERVICES]);
 
-/** The work of one session. */
+/** Reconciles HAProxy during one etcd session. */
 class Router {
   readonly #options: RouterOptions;
   readonly #configuration: RouterConfiguration;
@@ -73,13 +73,13 @@ class Router {
   readonly #session: Session;
   readonly #lease: Lease;
   #reported = '';
-  /** What could not be loaded; it is not tried again before something else shall be. */
-  #refused: { readonly config: string; readonly error: string } | undefined;
+  /** The config that HAProxy rejected. It is not retried until the desired config changes. */
+  #rejected: { readonly config: string; readonly error: string } | undefined;
   #reloadedAt = 0;
-  /** Since when there is something that needs a reload. */
-  #newSince: number | undefined;
-  /** Ports of services that are left out, since other programs have them. */
-  #taken: readonly number[] = [];
+  /** Since when a change has been waiting for a reload. */
+  #pendingSince: number | undefined;
+  /** Service ports that are skipped because other programs use them. */
+  #portsInUse: readonly number[] = [];
 
   constructor(
     options: RouterOptions,
@@ -95,78 +95,78 @@ class Router {
     this.#lease = lease;
   }
 
-  /** Loads what is new and reports; returns when to look again. */
+  /** Loads changes and reports the status. Returns when to run again. */
   async round(): Promise<number | undefined> {
     const { https, metrics } = this.#options;
-    const told = await readTold(this.#session.client, prefixesOf(this.#options));
-    const config = await this.#wanted(told, https && readHttps(https, told.thumbprint));
-    const due = this.#dueAt(this.#refused?.config !== config && this.#configuration.needsReload(config));
+    const input = await readTold(this.#session.client, prefixesOf(this.#options));
+    const config = await this.#desiredConfig(input, https && readHttps(https, input.thumbprint));
+    const due = this.#dueAt(this.#rejected?.config !== config && this.#configuration.needsReload(config));
     if (due > Date.now()) return due;
-    const error = await this.#load(config, told.revision);
-    metrics?.note(told.https, error === undefined);
+    const error = await this.#load(config, input.revision);
+    metrics?.note(input.https, error === undefined);
     await this.#report(error);
     const now = Date.now();
     if (this.#drained.isDraining)
       return now + Math.max(DRAINING_MS, (now - this.#configuration.changedAt) / 10);
-    return error === undefined && this.#taken.length === 0 ? undefined : now + EVERY_MS;
+    return error === undefined && this.#portsInUse.length === 0 ? undefined : now + INTERVAL_MS;
   }
 
-  /** When what is new may be loaded. */
+  /** The earliest time at which the pending change may be loaded. */
   #dueAt(needsReload: boolean): number {
-    this.#newSince = needsReload ? (this.#newSince ?? Date.now()) : undefined;
-    return this.#newSince === undefined
+    this.#pendingSince = needsReload ? (this.#pendingSince ?? Date.now()) : undefined;
+    return this.#pendingSince === undefined
       ? 0
-      : Math.max(this.#newSince + GATHER_MS, this.#reloadedAt + APART_MS);
+      : Math.max(this.#pendingSince + DEBOUNCE_MS, this.#reloadedAt + MIN_RELOAD_INTERVAL_MS);
   }
 
-  async #wanted(told: Told, https: RouterSettings['https']): Promise<string> {
+  async #desiredConfig(input: Told, https: RouterSettings['https']): Promise<string> {
     const before = this.#configuration.read();
-    if (told.services.length === 0 && !told.isProjected && before !== undefined) return before;
+    if (input.services.length === 0 && !input.isProjected && before !== undefined) return before;
     const { settings, servicesAuthority } = this.#options;
-    const { services } = readServices(told.services);
+    const { services } = readServices(input.services);
     const ports = [...services.values()].flatMap(({ hostPort = [] }) => hostPort);
-    this.#taken = await this.#configuration.taken(ports, settings.bind);
-    return renderHaproxy(withoutPorts(services, this.#taken), {
+    this.#portsInUse = await this.#configuration.taken(ports, settings.bind);
+    return renderHaproxy(withoutPorts(services, this.#portsInUse), {
       ...settings,
       https,
       servicesAuthority: existsSync(servicesAuthority) ? servicesAuthority : undefined,
     });
   }
 
-  /** Returns why the configuration is not loaded. */
+  /** Loads the config. Returns an error message if that fails. */
   async #load(config: string, revision: number): Promise<string | undefined> {
-    if (this.#refused?.config === config) return this.#refused.error;
+    if (this.#rejected?.config === config) return this.#rejected.error;
     try {
       const needsReload = this.#configuration.needsReload(config);
       const loaded = await this.#configuration.load(config);
       if (needsReload) this.#reloadedAt = Date.now();
-      this.#newSince = undefined;
+      this.#pendingSince = undefined;
       this.#drained.note(loaded, revision);
-      this.#refused = undefined;
+      this.#rejected = undefined;
       return undefined;
     } catch (cause) {
       const error = (cause as Error).message;
       console.error(`router: ${error}`);
-      // Where HAProxy does not answer, it is asked again; what it refuses, it refuses again.
-      if (error.startsWith('haproxy refuses')) this.#refused = { config, error };
+      // Retry if HAProxy did not respond. An invalid config would only be rejected again.
+      if (error.startsWith('haproxy refuses')) this.#rejected = { config, error };
       return error;
     }
   }
 
   async #report(refused: string | undefined): Promise<void> {
-    const taken = this.#taken.map((port) => `port ${port} is taken by another program`).join('; ');
+    const taken = this.#portsInUse.map((port) => `port ${port} is taken by another program`).join('; ');
     const error = refused ?? (taken || undefined);
     const { revision, drained } = this.#drained;
-    const said = JSON.stringify([revision, drained, error]);
-    if (said === this.#reported) return;
+    const status = JSON.stringify([revision, drained, error]);
+    if (status === this.#reported) return;
     const report: RouterReport = {
       revision,
       drained,
       at: new Date().toISOString(),
       ...(error === undefined ? {} : { error: error.slice(0, 1_000) }),
-      ...(this.#taken.length === 0 ? {} : { taken: this.#taken }),
+      ...(this.#portsInUse.length === 0 ? {} : { taken: this.#portsInUse }),
     };
     await this.#lease.put(this.#options.key).value(JSON.stringify(report)).exec();
-    this.#reported = said;
+    this.#reported = status;
   }
 }

@@ -3,25 +3,25 @@ import { describedIn } from '../../domain/discovery/haproxy.ts';
 import { serversIn } from '../../domain/discovery/haproxy-servers.ts';
 import type { HaproxyProcess, Loaded, RouterProcess } from './haproxy-process.ts';
 
-/** A request that was given its instance a moment ago counts among its connections by then. */
+/** After this delay, a request that was just assigned to a server shows up in that server's connection count. */
 const SETTLE_MS = 20;
 
-/** True when a process sends requests to the instances of a configuration, and to no others. */
+/** True if a process routes to exactly the servers in this config. */
 export function routesBy(process: RouterProcess | undefined, config: string): boolean {
   if (process === undefined || process.description !== describedIn(config)) return false;
   const wanted = serversIn(config);
-  const there = [...process.servers].filter(([, { isOut }]) => !isOut);
+  const existing = [...process.servers].filter(([, { isOut }]) => !isOut);
   return (
-    there.length === wanted.size &&
-    there.every(([name, { address }]) => wanted.get(name)?.address === address)
+    existing.length === wanted.size &&
+    existing.every(([name, { address }]) => wanted.get(name)?.address === address)
   );
 }
 
 /**
- * Brings instances in and out while HAProxy runs: new ones first. Those that go finish what they are at, and stay known to
- * the process as out of service: HAProxy 2.6.12 crashes when one is deleted of which a request still knows (its issue 2298).
+ * Adds and then removes servers without a reload. Removed servers finish their requests and stay in maintenance instead
+ * of being deleted: HAProxy 2.6.12 crashes if a request still refers to a deleted server (HAProxy issue 2298).
  *
- * @returns how it is then; nothing where that needs a reload
+ * @returns the new state, or undefined if the change needs a reload
  */
 export async function changeServers(
   haproxy: HaproxyProcess,
@@ -32,26 +32,26 @@ export async function changeServers(
   if (process === undefined || process.description !== describedIn(config)) return undefined;
   if (routesBy(process, config)) return before;
   const wanted = serversIn(config);
-  const isElsewhere = [...wanted].some(([name, { address }]) => {
-    const there = process.servers.get(name);
-    return there !== undefined && there.address !== address;
+  const hasAddressChanged = [...wanted].some(([name, { address }]) => {
+    const existing = process.servers.get(name);
+    return existing !== undefined && existing.address !== address;
   });
-  // Its connections of before could not be told from those of now.
-  if (isElsewhere) return undefined;
-  const coming = [...wanted].flatMap(([name, { address, options }]) => {
-    const there = process.servers.get(name);
-    const begin = `set server ${name} state ready`;
-    if (there !== undefined) return there.isOut ? [begin] : [];
-    return [`add server ${name} ${address} ${options}`, `enable health ${name}`, begin];
+  // After an address change, connections to the old and the new address could not be told apart.
+  if (hasAddressChanged) return undefined;
+  const addCommands = [...wanted].flatMap(([name, { address, options }]) => {
+    const existing = process.servers.get(name);
+    const enable = `set server ${name} state ready`;
+    if (existing !== undefined) return existing.isOut ? [enable] : [];
+    return [`add server ${name} ${address} ${options}`, `enable health ${name}`, enable];
   });
-  await haproxy.command(process, coming);
-  const going = [...process.servers].filter(([name, { isOut }]) => !isOut && !wanted.has(name));
-  if (going.length > 0) {
-    // Of a command that was refused HAProxy goes on to the next.
-    if (coming.length > 0 && !hasAll((await haproxy.loaded()).current, wanted)) return undefined;
+  await haproxy.command(process, addCommands);
+  const removed = [...process.servers].filter(([name, { isOut }]) => !isOut && !wanted.has(name));
+  if (removed.length > 0) {
+    // HAProxy continues after a failed command, so verify the additions before removing anything.
+    if (addCommands.length > 0 && !hasAll((await haproxy.loaded()).current, wanted)) return undefined;
     await haproxy.command(
       process,
-      going.map(([name]) => `set server ${name} state maint`),
+      removed.map(([name]) => `set server ${name} state maint`),
     );
     await sleep(SETTLE_MS);
   }

@@ -1,4 +1,4 @@
-/** What a router is told, all of it at one revision of the discovery etcd. */
+/** Reads a router's input from the discovery etcd at a single revision. */
 import type { Etcd3 } from 'etcd3';
 import { CHANGED_KEY, HTTPS, HTTPS_ACCOUNT, SERVICES } from '../../domain/discovery/keys.ts';
 import type { Entry, ServiceViews } from '../../domain/discovery/values.ts';
@@ -6,20 +6,20 @@ import { readBelow } from '../discovery/snapshot.ts';
 
 export interface Told {
   readonly services: readonly Entry[];
-  /** Of certificates; none where it does not listen for them. */
+  /** Certificate entries; empty if the router does not serve HTTPS. */
   readonly https: readonly Entry[];
-  /** Of the account that orders certificates. */
+  /** Thumbprint of the ACME account key. */
   readonly thumbprint: string | undefined;
   /**
-   * When something of it was changed last. That of the store rises with every report of a router: they would answer each other
-   * for ever.
+   * The revision of the last change to this input. etcd's own revision would not do: every router report raises it, so
+   * routers would keep reacting to each other's reports.
    */
   readonly revision: number;
-  /** False of a fresh etcd: that it has no service says nothing about services. */
+  /** False for a new etcd that the projector has not written to. Its empty service list is then meaningless. */
   readonly isProjected: boolean;
 }
 
-/** @param prefixes `/services/`, and that of certificates where the zone has them */
+/** @param prefixes `/services/`, and the certificate prefix if the zone has HTTPS */
 export async function readTold(client: Etcd3, prefixes: readonly string[]): Promise<Told> {
   const { revision, below } = await readBelow(client, prefixes);
   const { kvs } = await client.get(CHANGED_KEY).revision(revision).exec();
@@ -35,7 +35,7 @@ export async function readTold(client: Etcd3, prefixes: readonly string[]): Prom
   };
 }
 
-/** One service that cannot have its port keeps no other from being routed. */
+/** Drops the host ports that are in use, so that one service's port conflict does not block the others. */
 export const withoutPorts = (services: ServiceViews, taken: readonly number[]): ServiceViews =>
   new Map(
     [...services].map(([name, { hostPort, ...view }]) => [
