@@ -14,7 +14,7 @@ type Warn = (line: string) => void;
 
 const EXPECTED = 'a URL without a password or token, because Temporal and the zone store would keep it';
 
-/** What to do instead, by the path of the value. */
+/** Advice on what to do instead, by the path of the value in the zone file. */
 const ZONE_ALTERNATIVES: readonly (readonly [path: RegExp, alternative: string])[] = [
   [/^alerts\b/, 'put this receiver into "alertmanager.yml" of your recipe instead'],
   [/^resources\[\d+\]\.chart$/, 'log in with "helm registry login" instead'],
@@ -37,7 +37,7 @@ function refuse(
   throw new InvalidInput(file, issues);
 }
 
-/** Leaves out, with a warning, what an earlier release has stored: refusing that would hide nothing and block every change. */
+/** Only warns about credentials that an earlier release already stored: rejecting them would just block every change. */
 function notStoredYet(
   found: readonly FoundCredential[],
   stored: unknown,
@@ -66,20 +66,20 @@ export function withoutChartCredentials(spec: ZoneSpec): ZoneSpec {
   return { ...spec, resources };
 }
 
-/** @throws {InvalidInput} naming each URL of a new zone whose credential would be stored */
+/** @throws {InvalidInput} listing each URL in a new zone's spec whose credential would be stored */
 export function refuseZoneCredentials(spec: ZoneSpec, file: string): void {
   refuse(file, findUrlCredentials(withoutChartCredentials(spec)), zoneAlternative);
 }
 
 /**
- * The specification with which a zone is updated.
+ * Prepares a zone file's spec for an update, without chart credentials.
  *
- * @param stored the one in the zone's manifest
- * @throws {InvalidInput} naming each URL with a credential that the zone does not have already
+ * @param stored the spec in the zone's manifest
+ * @throws {InvalidInput} listing each URL with a credential that is not already stored
  */
 export function specForUpdate(written: ZoneSpec, stored: ZoneSpec, file: string, warn: Warn): ZoneSpec {
   const wanted = withoutChartCredentials(written);
-  // A zone's resources cannot change, and earlier releases stored the URLs of charts whole.
+  // A zone's resources are immutable, and earlier releases stored chart URLs with their credentials.
   const resources = wanted.resources?.map((given, at) => {
     const source = hasValuesWithheld(stored.resources?.[at]) ? withValuesWithheld(given) : given;
     const chart = stored.resources?.[at]?.chart;
@@ -90,7 +90,7 @@ export function specForUpdate(written: ZoneSpec, stored: ZoneSpec, file: string,
   return spec;
 }
 
-/** @throws {InvalidInput} naming each URL with a credential that its service does not run with already */
+/** @throws {InvalidInput} listing each URL with a credential that is not already in the service's recorded spec */
 export function refuseServiceCredentials(
   services: ServicesSpec,
   recorded: Readonly<Record<string, { readonly spec: unknown }>>,
@@ -104,9 +104,9 @@ export function refuseServiceCredentials(
 }
 
 /**
- * The recipe as the builder gets it. The client has downloaded its files, so their URLs only say where they came from.
+ * Strips credentials from a recipe's file URLs. The client has already downloaded the files, so the builder needs none.
  *
- * @throws {InvalidInput} naming each command of the boot test that has a credential in a URL
+ * @throws {InvalidInput} listing each boot test command that has a credential in a URL
  */
 export function recipeForBuilder(recipe: Recipe, file: string): Recipe {
   refuse(file, findUrlCredentials(recipe.test, 'test'), () => 'download it under "files" instead');

@@ -1,4 +1,4 @@
-/** Whether the world finds the names of an environment where its account keeps them. */
+/** Checks that public DNS delegates the environment's domain to its Route 53 hosted zone. */
 import { Resolver } from 'node:dns/promises';
 import { GetHostedZoneCommand, ListHostedZonesByNameCommand } from '@aws-sdk/client-route-53';
 import type { AwsClients } from '../connections/aws.ts';
@@ -6,21 +6,21 @@ import type { ZonewrightContext } from '../connections/contexts.ts';
 import { plainName } from '../domain/network/dns.ts';
 import type { InputIssue } from '../domain/errors.ts';
 
-/** Nothing where the name servers that resolvers see are those of the hosted zone. */
+/** Returns no issues if resolvers return the hosted zone's name servers. */
 export async function delegationIssues(
   aws: Pick<AwsClients, 'route53'>,
   { environment: { domain }, dns }: Pick<ZonewrightContext, 'environment' | 'dns'>,
 ): Promise<InputIssue[]> {
   const Id = await hostedZoneOf(aws, domain);
   if (Id === undefined) {
-    const expected = 'a public hosted zone of this account: "zonewright aws setup" makes one';
+    const expected = 'a public hosted zone in this account; "zonewright aws setup" creates one';
     return [{ path: 'environment.domain', value: domain, expected }];
   }
   const wanted = await nameServersIn(aws.route53, Id);
-  const seen = await nameServersOf(domain, dns?.resolvers);
-  if (seen.join() === wanted.join()) return [];
+  const resolved = await nameServersOf(domain, dns?.resolvers);
+  if (resolved.join() === wanted.join()) return [];
   const expected = `NS records of "${domain}" in its parent domain that name ${wanted.join(', ')}`;
-  return [{ path: 'delegation of environment.domain', value: seen, expected }];
+  return [{ path: 'delegation of environment.domain', value: resolved, expected }];
 }
 
 async function nameServersOf(domain: string, servers: readonly string[] | undefined): Promise<string[]> {
@@ -29,7 +29,7 @@ async function nameServersOf(domain: string, servers: readonly string[] | undefi
   try {
     return (await resolver.resolveNs(domain)).map(plainName).toSorted();
   } catch (error) {
-    // There is no such name, or whoever it is delegated to knows nothing of it.
+    // The domain does not exist, or the servers that it is delegated to do not serve it.
     if (['ENOTFOUND', 'ENODATA', 'ESERVFAIL', 'EREFUSED'].includes((error as { code?: string }).code ?? ''))
       return [];
     throw error;
@@ -37,9 +37,9 @@ async function nameServersOf(domain: string, servers: readonly string[] | undefi
 }
 
 /**
- * Id of the public hosted zone of exactly this name, where the account has one.
+ * Finds the id of the account's public hosted zone with exactly this name.
  *
- * @param served only where these are its name servers: an account may have zones that the world never sees
+ * @param served require these name servers, because an account may have hosted zones that nothing delegates to
  */
 export async function hostedZoneOf(
   { route53 }: Pick<AwsClients, 'route53'>,

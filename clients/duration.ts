@@ -11,7 +11,7 @@ export function durationOrZeroMs(text: string): number | undefined {
   if (text === '' || text.length > 100) return undefined;
   const parts = [...text.matchAll(PART)];
   if (parts.map(([part]) => part).join('') !== text) return undefined;
-  // In "1y6M" it can only be meant as months.
+  // In a compound such as "1y6M", "M" must mean months, which are not supported.
   if (parts.length > 1 && parts.some(([, , unit]) => unit === 'M')) return undefined;
   const total = parts.reduce((sum, [, amount, unit = '']) => sum + Number(amount) * unitMs(unit), 0);
   if (Number.isNaN(total)) return undefined;
@@ -20,13 +20,13 @@ export function durationOrZeroMs(text: string): number | undefined {
   return total === 0 ? 0 : Math.min(Math.max(1, Math.round(total)), LONGEST_MS);
 }
 
-/** The same for options where zero makes no sense. */
+/** Like `durationOrZeroMs`, but rejects zero. */
 export function durationMs(text: string): number | undefined {
   const value = durationOrZeroMs(text);
   return value === 0 ? undefined : value;
 }
 
-/** A note for `1M`. Kubernetes and Prometheus refuse it and other tools read a month, but it has always been a minute here. */
+/** Returns a warning for `1M`. Kubernetes and Prometheus reject it and other tools read a month; here it is a minute. */
 export function ambiguousDuration(text: string): string | undefined {
   const [, amount] = /^([\d.]+) *M *$/.exec(text) ?? [];
   if (amount === undefined) return undefined;

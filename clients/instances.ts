@@ -4,7 +4,7 @@ import { everything } from '../domain/pages.ts';
 
 const { paginateDescribeInstances } = loadEc2();
 
-/** Instances that filters let through. */
+/** Lists the EC2 instances that match the filters. */
 export async function instancesWith(client: AwsClients['ec2'], Filters: Filter[]): Promise<Instance[]> {
   const pages = paginateDescribeInstances({ client }, { Filters });
   const reservations = await everything(pages, ({ Reservations }) => Reservations);

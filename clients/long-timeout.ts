@@ -1,10 +1,10 @@
-/** Node fires a timer with a longer delay at once. About 24.8 days. */
+/** About 24.8 days. Node fires a timer with a longer delay immediately. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 /**
- * `setTimeout` for a delay that a user chose, however long.
+ * `setTimeout` without an upper limit on the delay.
  *
- * @returns a function that cancels it
+ * @returns a function that cancels the timer
  */
 export function setLongTimeout(callback: () => void, delayMs: number): () => void {
   let timer: NodeJS.Timeout;

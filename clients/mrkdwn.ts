@@ -1,7 +1,7 @@
-/** Slack's mrkdwn (https://docs.slack.dev/messaging/formatting-message-text), for whoever writes to it. */
+/** Helpers for writing Slack mrkdwn (https://docs.slack.dev/messaging/formatting-message-text). */
 import { printable, printableLines } from '../domain/text/printable.ts';
 
-/** What others wrote must neither mention anybody nor become a link, nor open or end a code block. */
+/** Escapes untrusted text, so that it cannot create a mention or link, or open or close a code block. */
 export const escaped = (text: string): string =>
   printableLines(text)
     .replaceAll('&', '&amp;')
@@ -9,13 +9,13 @@ export const escaped = (text: string): string =>
     .replaceAll('>', '&gt;')
     .replaceAll('```', "'''");
 
-/** A value within a line, such as a reason or a name: it cannot add a line either. */
+/** Escapes a single-line value, such as a reason or a name. It cannot add line breaks either. */
 export const escapedLine = (text: string): string => escaped(printable(text));
 
 export const link = (url: string, label: string): string =>
   `<${escapedLine(url).replaceAll('|', '%7C')}|${escapedLine(label)}>`;
 
-/** A text object of a block. Without `verbatim`, Slack turns "@channel", "#name" and URLs in it into mentions and links. */
+/** A Block Kit text object. Without `verbatim`, Slack turns "@channel", "#name" and URLs into mentions and links. */
 export const mrkdwn = (text: string): object => ({ type: 'mrkdwn', text, verbatim: true });
 
 /** The counterpart of `verbatim` for the `text` of a message. */

@@ -1,4 +1,4 @@
-/** What AWS offers in a region to this account, asked while planning: not when half of a zone stands. */
+/** Checks which availability zones and instance types the account can use, so that a plan fails before any launch. */
 import { loadEc2, type AwsClients } from '../connections/aws.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
 import { everything } from '../domain/pages.ts';
@@ -12,23 +12,23 @@ const {
 type Ec2 = Pick<AwsClients, 'ec2'>;
 
 interface Offer {
-  /** Availability zones in which machines of the type can be had, in the order of their names. */
+  /** Availability zones that offer the instance type, sorted by name. */
   readonly zones: readonly string[];
   readonly architectures: readonly string[];
-  /** NVMe disks come with it. */
+  /** The type has NVMe instance storage. */
   readonly hasDisks: boolean;
 }
 
-/** A machine that somebody wants, and where its type is written. */
+/** A requested machine. `path` locates its instance type in the user's input. */
 export interface WantedMachine {
   readonly path: string;
   readonly instanceType: string;
-  /** Any that has the type without it. */
+  /** Default: any availability zone that offers the type. */
   readonly availabilityZone?: string;
   readonly ephemeral?: true;
 }
 
-/** Names of the availability zones that this account can use. @throws {InvalidInput} where there is none */
+/** Lists the availability zones that this account can use. @throws {InvalidInput} if there are none */
 export async function availabilityZones({ ec2 }: Ec2): Promise<string[]> {
   const Filters = [
     { Name: 'zone-type', Values: ['availability-zone'] },
@@ -38,11 +38,11 @@ export async function availabilityZones({ ec2 }: Ec2): Promise<string[]> {
   if (AvailabilityZones.length > 0) return AvailabilityZones.map(({ ZoneName = '' }) => ZoneName).toSorted();
   const region = await ec2.config.region();
   const expected =
-    'a region in which this account can use an availability zone: switch it on, or take another';
+    'a region in which this account can use an availability zone: enable this region, or choose another';
   throw new InvalidInput('the context', [{ path: 'aws.region', value: region, expected }]);
 }
 
-/** What is offered of some instance types; one that the region does not have is not in it. */
+/** Describes instance types. A type that the region does not offer is absent from the result. */
 async function offersOf(
   { ec2: client }: Ec2,
   types: readonly string[],
@@ -72,12 +72,12 @@ async function offersOf(
 }
 
 /**
- * Where machines can be had.
+ * Validates the machines' instance types and chooses their availability zones.
  *
- * @param architecture of the image that they shall boot from, where that is known
- * @param usable availability zones, as `availabilityZones` gives them; asked for where they are not known yet
- * @returns an availability zone for each
- * @throws {InvalidInput} naming each type that is not offered there, or is for another architecture
+ * @param architecture the architecture of their image, if known
+ * @param usable the result of `availabilityZones`; queried if omitted
+ * @returns one availability zone per machine
+ * @throws {InvalidInput} listing each type that is not offered or has the wrong architecture
  */
 export async function placeMachines(
   aws: Ec2,
@@ -92,8 +92,8 @@ export async function placeMachines(
   const places = machines.map((machine) => {
     const { path, instanceType, availabilityZone } = machine;
     const offer = offers.get(instanceType);
-    const expected = whyNot(machine, offer, architecture);
-    // Ten workers of a pool are wrong once.
+    const expected = unmetRequirement(machine, offer, architecture);
+    // Report a problem once per pool rather than once per machine.
     if (expected !== undefined) issues.set(`${path} ${expected}`, { path, value: instanceType, expected });
     return availabilityZone ?? offer?.zones[0] ?? '';
   });
@@ -101,16 +101,16 @@ export async function placeMachines(
   return places;
 }
 
-function whyNot(
+function unmetRequirement(
   { instanceType: type, availabilityZone: zone, ephemeral }: WantedMachine,
   offer: Offer | undefined,
   architecture: string | undefined,
 ): string | undefined {
-  if (offer === undefined || offer.zones.length === 0) return 'an instance type that this region has';
+  if (offer === undefined || offer.zones.length === 0) return 'an instance type that this region offers';
   if (architecture !== undefined && !offer.architectures.includes(architecture))
-    return `a type for ${architecture}, as the image is: ${type} is for ${offer.architectures.join(', ')}`;
+    return `an instance type for ${architecture}, the image's architecture: ${type} is for ${offer.architectures.join(', ')}`;
   if (ephemeral && !offer.hasDisks)
-    return 'a type with NVMe disks, which "ephemeral" asks for, e.g. m6id.large';
+    return 'a type with NVMe disks, which "ephemeral" requires, e.g. m6id.large';
   if (zone === undefined || offer.zones.includes(zone)) return undefined;
-  return `a type that ${zone} has: ${type} is offered in ${offer.zones.join(', ')}`;
+  return `a type that ${zone} offers: ${type} is offered in ${offer.zones.join(', ')}`;
 }

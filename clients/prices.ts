@@ -3,15 +3,15 @@ import { parse } from '../domain/input/parse.ts';
 import { priceListSchema, type PriceList } from '../domain/costs.ts';
 import { readYamlFile } from './yaml-file.ts';
 
-/** The list that comes with zonewright. */
-const OURS = join(import.meta.dirname, 'prices.yaml');
+/** The price list that ships with zonewright. */
+const DEFAULT_PRICES = join(import.meta.dirname, 'prices.yaml');
 
 /**
- * The prices that plans are reckoned with.
+ * Reads the price list for cost estimates in plans.
  *
- * @param path what the context names as "prices"
- * @throws {InvalidInput} naming the file and what is wrong in it
+ * @param path the context's `prices` setting
+ * @throws {InvalidInput} if the file is invalid
  */
-export async function readPrices(path = OURS): Promise<PriceList> {
+export async function readPrices(path = DEFAULT_PRICES): Promise<PriceList> {
   return parse(priceListSchema, await readYamlFile(path, 'the price list', priceListSchema), path);
 }

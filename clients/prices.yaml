@@ -1,10 +1,10 @@
 # yaml-language-server: $schema=../schema/prices.schema.json
-# What plans are reckoned with: on-demand prices in US dollars, Linux, shared tenancy, without taxes and discounts.
-# To have others, name a file like this one as "prices" in the context.
+# Prices for the cost estimates in plans: on-demand prices in US dollars, Linux, shared tenancy, without taxes and discounts.
+# To use other prices, set "prices" in the context to a file in this format.
 #
-# Instances are from AWS's price list of that day, as https://github.com/aws/karpenter-provider-aws keeps it
-# (pkg/providers/pricing/zz_generated.pricing_aws.go). All others are as these pages of AWS were quoted in 2026, but for what
-# further IOPS and throughput cost, whose quotes have no date:
+# Instance prices are from AWS's price list of the date below, as copied in https://github.com/aws/karpenter-provider-aws
+# (pkg/providers/pricing/zz_generated.pricing_aws.go). The other prices are from 2026 quotations of these AWS pages,
+# except for additional IOPS and throughput, whose quotations are undated:
 #   https://aws.amazon.com/ec2/pricing/on-demand/
 #   https://aws.amazon.com/ebs/pricing/
 #   https://aws.amazon.com/vpc/pricing/
@@ -14,7 +14,7 @@ asOf: 2026-01-19
 
 regions:
   us-east-1:
-    instances: # an hour
+    instances: # per hour
       m6i.large: 0.096
       m6i.xlarge: 0.192
       m6i.12xlarge: 2.304
@@ -25,7 +25,7 @@ regions:
       t3.2xlarge: 0.3328
       t4g.small: 0.0168
       t4g.medium: 0.0336
-    volumes: # a month
+    volumes: # per month
       gp3:
         gib: 0.08
         iops: [{ above: 3000, price: 0.005 }]
@@ -37,7 +37,7 @@ regions:
           - { above: 32000, price: 0.0455 }
           - { above: 64000, price: 0.03185 }
         throughput: []
-    natGateway: 0.045 # an hour
-    loadBalancer: 0.0225 # an hour
-    publicAddress: 0.005 # an hour
-    hostedZone: 0.5 # a month; each above the 25th of an account costs less
+    natGateway: 0.045 # per hour
+    loadBalancer: 0.0225 # per hour
+    publicAddress: 0.005 # per hour
+    hostedZone: 0.5 # per month; cheaper after an account's first 25

@@ -1,4 +1,4 @@
-/** Whether an account may still have what somebody is about to make. */
+/** Checks that planned resources fit into the account's service quotas. */
 import { loadEc2, type AwsClients } from '../connections/aws.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { quotaOf, type QuotaName } from '../connections/service-quotas.ts';
@@ -12,19 +12,19 @@ type Place = Pick<ZonewrightContext, 'aws'>;
 export interface Needs {
   readonly vpcs: number;
   readonly addresses: number;
-  /** Of machines that run at the same time. */
+  /** One entry per machine that will run concurrently. */
   readonly instanceTypes: readonly string[];
-  /** Workers of one zone: each has a route in every table. */
+  /** Existing and additional worker nodes of the zone. Each needs a route in every route table. */
   readonly workers?: { readonly there: number; readonly more: number };
 }
 
-/** What a zone takes at least; a plan says it exactly. */
+/** The minimum that any zone needs. A plan gives exact numbers. */
 export const LEAST: Needs = { vpcs: 1, addresses: 1, instanceTypes: [] };
 
 const workersIn = (parts: readonly Pick<PlannedStep, 'kind'>[]): number =>
   parts.filter(({ kind }) => kind === 'node-admission').length;
 
-/** @param made what their zone has already */
+/** @param made the resources that the zone already has */
 export const needsOf = (
   steps: readonly PlannedStep[],
   made: readonly Pick<PlannedStep, 'kind'>[] = [],
@@ -37,10 +37,10 @@ export const needsOf = (
   ),
 });
 
-/** Of a table, beside those of workers: to the world, and to S3. */
+/** Routes in each table besides those of worker nodes: the default route and the S3 endpoint. */
 const OTHER_ROUTES = 2;
 
-/** Counted in vCPUs together; others have quotas of their own. */
+/** The standard instance families, which share one vCPU quota. Other families have their own quotas. */
 const STANDARD = /^[acdhimrtz]\d/;
 
 // https://docs.aws.amazon.com/general/latest/gr/ec2-service.html, …/vpc-service.html
@@ -51,9 +51,9 @@ const QUOTAS = {
   routes: { ServiceCode: 'vpc', QuotaCode: 'L-93826ACB', what: 'routes in a route table' },
 } as const satisfies Record<string, QuotaName & { readonly what: string }>;
 
-/** What an account has of something and may have. */
+/** The account's usage of one quota. */
 export interface QuotaUse {
-  /** `VPCs` */
+  /** What the quota limits, e.g. `VPCs`. */
   readonly what: string;
   readonly quotaCode: string;
   readonly used: number;
@@ -61,7 +61,7 @@ export interface QuotaUse {
   readonly most: number;
 }
 
-/** Names what the account lacks. @throws {Error} where it cannot be seen */
+/** Lists the quotas that would be exceeded. @throws {Error} if the quotas cannot be read */
 export const quotaIssues = async (aws: Aws, place: Place, needs: Needs): Promise<InputIssue[]> =>
   issuesOf(await quotaUses(aws, place, needs));
 
@@ -77,15 +77,15 @@ const issuesOf = (uses: readonly QuotaUse[]): InputIssue[] =>
 async function quotaUses(aws: Aws, place: Place, needs: Needs): Promise<QuotaUse[]> {
   const { DescribeAddressesCommand, paginateDescribeVpcs } = loadEc2();
   const vpcs = everything(paginateDescribeVpcs({ client: aws.ec2 }, {}), ({ Vpcs }) => Vpcs);
-  const [{ length: ofVpcs }, { Addresses = [] }, vCpus] = await Promise.all([
+  const [{ length: vpcCount }, { Addresses = [] }, vCpus] = await Promise.all([
     vpcs,
     aws.ec2.send(new DescribeAddressesCommand({})),
     countVCpus(aws, needs.instanceTypes),
   ]);
-  // Those that AWS manages, such as a load balancer's, do not count against the quota.
+  // Addresses that AWS manages, such as a load balancer's, do not count against the quota.
   const ownAddresses = Addresses.filter(({ ServiceManaged }) => ServiceManaged === undefined);
   const counted = {
-    vpcs: { used: ofVpcs, needed: needs.vpcs },
+    vpcs: { used: vpcCount, needed: needs.vpcs },
     addresses: { used: ownAddresses.length, needed: needs.addresses },
     vCpus,
     routes: { used: OTHER_ROUTES + (needs.workers?.there ?? 0), needed: needs.workers?.more ?? 0 },
@@ -102,9 +102,9 @@ async function quotaUses(aws: Aws, place: Place, needs: Needs): Promise<QuotaUse
 }
 
 /**
- * What is in use. The check is skipped if the user may not read quotas or Service Quotas is down; EC2 still enforces them.
+ * Checks the quotas and returns their usage. Skipped if Service Quotas is denied or down; EC2 still enforces them.
  *
- * @throws {InvalidInput} naming what the account lacks for it
+ * @throws {InvalidInput} listing the quotas that would be exceeded
  */
 export async function mustHaveQuota(aws: Aws, place: Place, what: string, needs: Needs): Promise<QuotaUse[]> {
   const uses = await quotaUses(aws, place, needs).catch((error: unknown) => {
@@ -116,7 +116,7 @@ export async function mustHaveQuota(aws: Aws, place: Place, what: string, needs:
   return uses;
 }
 
-/** With what is needed: `VPCs 3 of 5, …`. */
+/** Formats usage including the planned resources, e.g. `VPCs 3 of 5, …`. */
 export const quotasText = (uses: readonly QuotaUse[]): string =>
   uses.map(({ what, used, needed, most }) => `${what} ${used + needed} of ${most}`).join(', ');
 

@@ -1,13 +1,13 @@
-/** Secrets that processes are given: by a variable, or by a file that one names. */
+/** Reads a process's secrets from environment variables or files. */
 import { existsSync, readFileSync } from 'node:fs';
 import { ClientError, EXIT } from '../connections/errors.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * What the variable `name` holds, or the file that `<name>_FILE` names. A secret's value is never part of a message.
+ * Reads the file named by `<name>_FILE`, or else the variable `name`. Error messages never include the value.
  *
- * @throws {ClientError} when there is no such file
+ * @throws {ClientError} if the file does not exist
  */
 export function secret(env: Environment, name: string): string | undefined {
   const file = env[`${name}_FILE`];

@@ -1,4 +1,4 @@
-/** Whether machines of zones would trust what they reach Temporal by. */
+/** Checks that a zone's machines will trust the TLS certificate of Temporal or the zone proxy. */
 import { checkServerIdentity, connect, type TLSSocket } from 'node:tls';
 import { temporalFromMachines, type ZonewrightContext } from '../connections/contexts.ts';
 import { hostOf } from '../connections/served-certificate.ts';
@@ -6,62 +6,72 @@ import { DAY } from '../domain/durations.ts';
 import { InvalidInput, type InputIssue } from '../domain/errors.ts';
 
 const TIMEOUT_MS = 8_000;
-/** Who plans is not kept waiting for what may be there for machines only. */
-const SHORT_MS = 1_500;
-const SOON_DAYS = 14;
+/** Planning uses a short timeout, because the address may be reachable only from the zone's machines. */
+const PLANNING_TIMEOUT_MS = 1_500;
+const EXPIRY_WARNING_DAYS = 14;
 
 /**
- * Asks whoever listens for machines. Where that is not here, their address may lead to somebody else from here: that is
- * for `doctor` to say.
+ * Checks the certificate before planning. Prefers the zone proxy's listen address, because the advertised address may
+ * resolve to a different server from here; `doctor` checks both.
  *
- * @throws {InvalidInput} where machines would not trust what answers; what does not answer here may answer them
+ * @throws {InvalidInput} if machines would not trust the certificate. No response is accepted: machines may get one.
  */
 export async function mustBeTrusted(context: ZonewrightContext): Promise<void> {
   const places = [context.zoneProxy?.listen ?? temporalFromMachines(context).address];
-  const issues = await temporalIssues(context, { places, timeoutMs: SHORT_MS, unanswered: () => [] });
+  const issues = await temporalIssues(context, {
+    places,
+    timeoutMs: PLANNING_TIMEOUT_MS,
+    unanswered: () => [],
+  });
   if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);
 }
 
-interface Look {
-  /** Where to ask; some addresses are only there for machines, and the certificate is the same where the proxy listens. */
+interface ProbeOptions {
+  /** Addresses to try. Some are reachable only from machines; the proxy's listen address has the same certificate. */
   readonly places: readonly string[];
   readonly timeoutMs: number;
-  /** What follows from no answer at all. */
+  /** The issues to report if no address responds. */
   readonly unanswered: (issue: InputIssue) => InputIssue[];
 }
 
-const everywhere = (context: ZonewrightContext): Look => ({
+const probeAllAddresses = (context: ZonewrightContext): ProbeOptions => ({
   places: [temporalFromMachines(context).address, context.zoneProxy?.listen].flatMap((one) => one ?? []),
   timeoutMs: TIMEOUT_MS,
   unanswered: (issue) => [issue],
 });
 
-/** Nothing where the certificate is for the address that machines dial, by an authority that they know, and lasts. */
+/** Returns no issues if the certificate matches the machines' address, has a trusted CA and does not expire soon. */
 export async function temporalIssues(
   context: ZonewrightContext,
-  { places, timeoutMs, unanswered }: Look = everywhere(context),
+  { places, timeoutMs, unanswered }: ProbeOptions = probeAllAddresses(context),
 ): Promise<InputIssue[]> {
   const { address, authority } = temporalFromMachines(context);
   const direct = context.temporal.fromMachines === undefined ? 'temporal.address' : 'temporal.fromMachines';
   const path = context.zoneProxy === undefined ? direct : 'zoneProxy.address';
   const name = hostOf(address);
-  const answers = await Promise.allSettled(places.map((one) => daysLeft(one, name, authority, timeoutMs)));
-  const reached = answers.find(({ status }) => status === 'fulfilled') ?? answers.find(isDistrusted);
+  const results = await Promise.allSettled(places.map((one) => daysLeft(one, name, authority, timeoutMs)));
+  const reached = results.find(({ status }) => status === 'fulfilled') ?? results.find(isDistrusted);
   if (reached?.status === 'fulfilled') {
-    if (reached.value > SOON_DAYS) return [];
-    const value = `${address}, whose certificate ends in ${Math.floor(reached.value)} days`;
-    return [{ path, value, expected: 'one that is renewed before it ends: machines come back to it' }];
+    if (reached.value > EXPIRY_WARNING_DAYS) return [];
+    const value = `${address}, whose certificate expires in ${Math.floor(reached.value)} days`;
+    return [
+      {
+        path,
+        value,
+        expected: 'a certificate that is renewed before it expires, because machines keep reconnecting',
+      },
+    ];
   }
-  const { reason } = (reached ?? answers[0]) as PromiseRejectedResult;
+  const { reason } = (reached ?? results[0]) as PromiseRejectedResult;
   const remedy = context.zoneProxy === undefined ? '; for a Temporal without TLS, set "zoneProxy"' : '';
-  const expected = `TLS with a certificate for "${name}" by an authority that machines know: ${(reason as Error).message}${remedy}`;
+  const expected = `TLS with a certificate for "${name}" from a CA that the machines trust: ${(reason as Error).message}${remedy}`;
   const issue = { path, value: address, expected };
   return reached === undefined ? unanswered(issue) : [issue];
 }
 
-/** An answer that is not trusted says more than none. */
-const isDistrusted = (answer: PromiseSettledResult<number>): boolean =>
-  answer.status === 'rejected' && !/^E[A-Z]+$/.test((answer.reason as { code?: string }).code ?? 'ETIMEDOUT');
+/** True for a TLS verification error, which is more informative than a connection error. */
+const isDistrusted = (result: PromiseSettledResult<number>): boolean =>
+  result.status === 'rejected' && !/^E[A-Z]+$/.test((result.reason as { code?: string }).code ?? 'ETIMEDOUT');
 
 function daysLeft(address: string, name: string, ca: string | undefined, timeout: number): Promise<number> {
   const port = Number(address.slice(address.lastIndexOf(':') + 1));
@@ -72,7 +82,7 @@ function daysLeft(address: string, name: string, ca: string | undefined, timeout
       ALPNProtocols: ['h2'],
       timeout,
       ...(ca === undefined ? {} : { ca }),
-      // An address is no name to ask for; the certificate is for one all the same.
+      // SNI does not allow IP addresses, but the certificate is still checked against the address.
       ...(/^[\d.]+$|:/.test(name) ? {} : { servername: name }),
       checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
     });
@@ -80,7 +90,7 @@ function daysLeft(address: string, name: string, ca: string | undefined, timeout
       resolve((Date.parse(socket.getPeerCertificate().valid_to) - Date.now()) / DAY);
       socket.destroy();
     });
-    socket.once('timeout', () => socket.destroy(new Error(`no answer within ${timeout / 1_000} s`)));
+    socket.once('timeout', () => socket.destroy(new Error(`no response within ${timeout / 1_000} s`)));
     socket.once('error', reject);
   });
 }

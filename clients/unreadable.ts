@@ -1,7 +1,7 @@
 import type { OnUnreadable } from '../domain/store/formats.ts';
 import { printableMessage } from '../domain/text/printable.ts';
 
-/** Tells the user that a listing has left out a document. */
+/** Warns the user that a listing skipped an unreadable document. */
 export const warnUnreadable: OnUnreadable = ({ message }) => {
   process.stderr.write(`warning: skipped an unreadable document. ${printableMessage(message)}\n`);
 };

@@ -1,12 +1,12 @@
 import { once } from 'node:events';
 
-/** Returns after SIGTERM or SIGINT, for what runs until it is told to end. */
+/** Resolves on SIGTERM or SIGINT. Used by long-running commands. */
 export async function untilTold(): Promise<void> {
-  const told = new AbortController();
-  const { signal } = told;
+  const listeners = new AbortController();
+  const { signal } = listeners;
   try {
     await Promise.race([once(process, 'SIGTERM', { signal }), once(process, 'SIGINT', { signal })]);
   } finally {
-    told.abort();
+    listeners.abort();
   }
 }

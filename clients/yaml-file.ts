@@ -6,17 +6,17 @@ import { LIMITS } from '../domain/input/limits.ts';
 import { parseYaml } from '../domain/input/yaml.ts';
 
 /**
- * What a YAML or JSON file holds, unchecked.
+ * Reads a YAML or JSON file without validating it.
  *
- * @param what what the file is, for the message where it cannot be read: `the zone specification`
- * @param schema what the result will be checked with; see `parseYaml`
- * @throws {InvalidInput} naming the file, or each line that is no YAML
+ * @param what describes the file in error messages, e.g. `the zone specification`
+ * @param schema the schema that the caller will validate the result with; see `parseYaml`
+ * @throws {InvalidInput} if the file is unreadable or is not valid YAML
  */
 export async function readYamlFile(path: string, what: string, schema?: z.ZodType): Promise<unknown> {
   return parseYaml(await readUserFile(path, what), path, schema);
 }
 
-/** The bytes of a file or pipe, up to one more than the limit of file size: enough for `parseYaml` to refuse it. */
+/** Reads a file or pipe up to one byte past the size limit, which is enough for `parseYaml` to reject it. */
 export const readUserFile = (path: string, what: string): Promise<Uint8Array> =>
   buffer(createReadStream(path, { end: LIMITS.fileBytes })).catch((cause: NodeJS.ErrnoException) => {
     const expected = MISSING[cause.code ?? ''] ?? 'a file that can be read';

@@ -1,4 +1,4 @@
-/** Whether a bucket can be the zone store: asked while planning, not when half of a zone stands. */
+/** Checks that an S3 bucket is suitable as the zone store, so that a plan fails before anything is created. */
 import {
   GetBucketEncryptionCommand,
   GetBucketPolicyCommand,
@@ -14,17 +14,17 @@ import { InvalidInput, type InputIssue } from '../domain/errors.ts';
 type S3 = Pick<AwsClients, 's3'>;
 type Place = Pick<ZonewrightContext, 'store' | 'aws'>;
 
-/** @throws {InvalidInput} naming all that is wrong with the store of a context */
+/** @throws {InvalidInput} listing every problem with the context's zone store */
 export async function mustBeStore(aws: S3, context: ZonewrightContext, accountId: string): Promise<void> {
   const issues = await storeIssues(aws, context, accountId);
   if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);
 }
 
-/** What keeps a bucket from being the zone store of an account; nothing where it can be. */
+/** Lists the problems that make a bucket unsuitable as the account's zone store. */
 export async function storeIssues(aws: S3, place: Place, accountId: string): Promise<InputIssue[]> {
   const { bucket } = place.store;
-  const elsewhere = await whereElse(aws, place, accountId);
-  if (elsewhere !== undefined) return [{ path: 'store.bucket', value: bucket, expected: elsewhere }];
+  const problem = await locationProblem(aws, place, accountId);
+  if (problem !== undefined) return [{ path: 'store.bucket', value: bucket, expected: problem }];
   const settings = await Promise.all([
     versioning(aws, bucket),
     publicAccess(aws, bucket),
@@ -34,8 +34,8 @@ export async function storeIssues(aws: S3, place: Place, accountId: string): Pro
   return settings.flatMap((issue) => issue ?? []);
 }
 
-/** What would have been right where the bucket is not there, in another region or somebody else's. */
-async function whereElse(
+/** Returns the unmet requirement if the bucket is missing, in another region or owned by another account. */
+async function locationProblem(
   { s3 }: S3,
   { store, aws: { region } }: Place,
   accountId: string,
@@ -46,9 +46,9 @@ async function whereElse(
     const { BucketRegion = region } = await s3.send(command);
     return BucketRegion === region ? undefined : `${here}; it is in "${BucketRegion}"`;
   } catch (error) {
-    // The answer to a HEAD has no body, and hence no code.
+    // A HEAD response has no body, and therefore no error code.
     const status = error instanceof S3ServiceException ? error.$metadata.httpStatusCode : undefined;
-    if (status === 404) return 'a bucket that exists: "zonewright aws setup" makes one';
+    if (status === 404) return 'a bucket that exists; "zonewright aws setup" creates one';
     if (status === 403) return `a bucket of account ${accountId} that you may list`;
     if (status === 301) return here;
     throw error;
@@ -57,30 +57,30 @@ async function whereElse(
 
 async function versioning({ s3 }: S3, Bucket: string): Promise<InputIssue | undefined> {
   const { Status: value = 'never enabled' } = await s3.send(new GetBucketVersioningCommand({ Bucket }));
-  const expected = 'Enabled: backups are named by their version';
+  const expected = 'Enabled, because backups are identified by their object version';
   return value === 'Enabled' ? undefined : { path: 'versioning of the store', value, expected };
 }
 
 async function publicAccess({ s3 }: S3, Bucket: string): Promise<InputIssue | undefined> {
-  const asked = s3.send(new GetPublicAccessBlockCommand({ Bucket }));
-  const { PublicAccessBlockConfiguration: block = {} } = await orUnset(asked);
+  const response = s3.send(new GetPublicAccessBlockCommand({ Bucket }));
+  const { PublicAccessBlockConfiguration: block = {} } = await orUnset(response);
   const { BlockPublicAcls, IgnorePublicAcls, BlockPublicPolicy, RestrictPublicBuckets } = block;
   if (BlockPublicAcls && IgnorePublicAcls && BlockPublicPolicy && RestrictPublicBuckets) return undefined;
   const expected = 'all four settings that block public access';
   return { path: 'public access to the store', value: block, expected };
 }
 
-/** AWS encrypts whatever is put since 2023; other stores of this kind may not. */
+/** AWS has encrypted all new objects since 2023, but other S3-compatible stores may not. */
 async function encryption({ s3 }: S3, Bucket: string): Promise<InputIssue | undefined> {
-  const asked = s3.send(new GetBucketEncryptionCommand({ Bucket }));
-  const { ServerSideEncryptionConfiguration: { Rules = [] } = {} } = await orUnset(asked);
+  const response = s3.send(new GetBucketEncryptionCommand({ Bucket }));
+  const { ServerSideEncryptionConfiguration: { Rules = [] } = {} } = await orUnset(response);
   if (Rules.some(({ ApplyServerSideEncryptionByDefault: by }) => by?.SSEAlgorithm !== undefined))
     return undefined;
-  const expected = 'a rule that encrypts by default, with a key of S3 or of KMS';
+  const expected = 'a default encryption rule, with an S3-managed or KMS key';
   return { path: 'encryption of the store', value: 'none', expected };
 }
 
-/** An endpoint without TLS is the sandbox's: its bucket would be closed to everybody. */
+/** Requires a TLS-only bucket policy. Not checked for an HTTP endpoint (the sandbox), where it would deny everything. */
 async function transport({ s3 }: S3, Bucket: string): Promise<InputIssue | undefined> {
   const { Policy } = await orUnset(s3.send(new GetBucketPolicyCommand({ Bucket })));
   const { Statement = [] } = JSON.parse(Policy ?? '{}') as { readonly Statement?: object | object[] };
@@ -93,7 +93,7 @@ async function transport({ s3 }: S3, Bucket: string): Promise<InputIssue | undef
   return { path: 'policy of the store', value: Policy === undefined ? 'none' : Statement, expected };
 }
 
-/** S3 says so by an error of its own where something was never set. */
+/** Maps the 404 that S3 returns for an unset bucket setting to an empty result. */
 async function orUnset<T extends object>(call: Promise<T>): Promise<Partial<T>> {
   try {
     return await call;

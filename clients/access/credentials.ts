@@ -1,4 +1,4 @@
-/** What a person shows to enter a zone: a key that is made here and stays here, and what was signed for it. */
+/** A user's credentials for a zone: a locally generated private key, and the certificates signed for it. */
 import { generateKeyPair } from 'node:crypto';
 import { promisify } from 'node:util';
 import { GetCallerIdentityCommand, type STSClient } from '@aws-sdk/client-sts';
@@ -19,9 +19,9 @@ export interface Entry extends Pass {
 }
 
 /**
- * Asks for a pass of an hour, as whom the context's AWS credentials know.
+ * Requests credentials that are valid for one hour, for the AWS identity of the context's credentials.
  *
- * @throws {ClientError} refused, with the signer's own words
+ * @throws {ClientError} with the signer's message if access is denied
  */
 export async function enter(zone: string): Promise<Entry> {
   const { privateKey, publicKey } = await promisify(generateKeyPair)('rsa', {
@@ -33,20 +33,20 @@ export async function enter(zone: string): Promise<Entry> {
     const proof = await withAws(context, ({ sts }) => proofOf(sts, { zone, publicKey }));
     const request: AccessRequest = { zone, publicKey, proof };
     return ask<Pass>(client, 'LetIn', request).catch((error: unknown) => {
-      throw error instanceof WorkflowFailedError ? refused(error) : error;
+      throw error instanceof WorkflowFailedError ? accessDeniedError(error) : error;
     });
   });
   if (pass === undefined) throw nobodyPolls(QUEUES.pki);
   return { ...pass, privateKey };
 }
 
-function refused(error: WorkflowFailedError): ClientError {
+function accessDeniedError(error: WorkflowFailedError): ClientError {
   let last: Error = error;
   while (last.cause instanceof Error) last = last.cause;
   return new ClientError(EXIT.refused, last.message);
 }
 
-/** The headers of a request by which STS says who signed it; signed here, sent by whom it is shown to. */
+/** Signs an STS GetCallerIdentity request without sending it. The signer replays its headers to identify the user. */
 export async function proofOf(
   sts: STSClient,
   request: Omit<AccessRequest, 'proof'>,

@@ -1,10 +1,10 @@
-/** Programs that a command runs in its own place: at the same terminal, with the same exit code. */
+/** Runs a program in the foreground, sharing the CLI's terminal and passing on its exit code. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
 import type { Output } from '../terminal/output.ts';
 
-/** With `--json` what it says becomes the document. @returns its exit code, whatever that is */
+/** With `--json`, captures the program's output in the JSON document. @returns the program's exit code */
 export async function attend(
   output: Output,
   program: string,
@@ -22,17 +22,17 @@ export async function attend(
   return exitCode as ExitCode;
 }
 
-/** The exit code of a process, as shells say it. @throws {ClientError} when there is no such program */
+/** Waits for a process and returns its exit code, shell-style. @throws {ClientError} if it cannot be started */
 export function endOf(child: ChildProcess): Promise<number> {
   const { promise, resolve, reject } = Promise.withResolvers<number>();
-  const passOn = (signal: NodeJS.Signals) => void child.kill(signal);
-  // A terminal interrupts the child by itself. What it leaves has to be cleared away before this process ends.
-  const stay = () => undefined;
-  process.on('SIGINT', stay).on('SIGTERM', passOn).on('SIGHUP', passOn);
-  const leave = () => process.off('SIGINT', stay).off('SIGTERM', passOn).off('SIGHUP', passOn);
+  const forward = (signal: NodeJS.Signals) => void child.kill(signal);
+  // The terminal sends SIGINT to the child itself. Ignore it here, so that cleanup runs after the child exits.
+  const ignore = () => undefined;
+  process.on('SIGINT', ignore).on('SIGTERM', forward).on('SIGHUP', forward);
+  const removeListeners = () => process.off('SIGINT', ignore).off('SIGTERM', forward).off('SIGHUP', forward);
   child.once('error', (cause) =>
     reject(new ClientError(EXIT.usage, `Cannot run "${child.spawnargs[0]}"`, { cause })),
   );
   child.once('close', (code, signal) => resolve(code ?? (signal === 'SIGINT' ? 130 : 143)));
-  return promise.finally(leave);
+  return promise.finally(removeListeners);
 }

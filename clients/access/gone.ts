@@ -6,10 +6,10 @@ import { findRecord } from '../operations/records.ts';
 import { findMachine, machinesOf } from '../zones/machines.ts';
 
 /**
- * The instance that a machine was which the zone has no more: by its id, or the one that was last removed by this name.
- * `undefined` for a machine that is there.
+ * Resolves the instance id of a removed machine, given as an instance id or a machine name (the most recent removal).
+ * Returns `undefined` if the machine still exists.
  *
- * @throws {ClientError} when the zone had none, or does not keep what such machines wrote
+ * @throws {ClientError} if the zone never had this machine, or does not store the logs of removed machines
  */
 export async function instanceGone(
   context: ZonewrightContext,
@@ -24,11 +24,12 @@ export async function instanceGone(
   )
     return undefined;
   const [id = await lastRemoved(context, zone, name)] = /^i-[0-9a-f]+/.exec(name) ?? [];
-  // It says which there are.
+  // Throws the usual error, which lists the existing machines.
   if (id === undefined) return findMachine(manifest, name).instanceId;
   if (spec.monitoring === true) return id;
-  throw new ClientError(EXIT.refused, `Cannot read the journal of "${name}": it is gone`, {
-    expectation: 'a machine that runs, or a zone with "monitoring: true", whose border keeps the others\'',
+  throw new ClientError(EXIT.refused, `Cannot read the journal of "${name}": the machine was removed`, {
+    expectation:
+      'a running machine, or a zone with "monitoring: true", whose border stores the logs of all machines',
   });
 }
 

@@ -1,4 +1,4 @@
-/** What the instances of a service write, asked of the API server by the person's own pass. */
+/** Reads the logs of a service's instances from the Kubernetes API server, with the user's own credentials. */
 import type { IncomingMessage } from 'node:http';
 import { get } from 'node:https';
 import { text } from 'node:stream/consumers';
@@ -12,71 +12,71 @@ import { linesOf } from './lines.ts';
 import type { Entry } from './credentials.ts';
 
 export interface InstanceLogOptions extends LogFilter {
-  /** Number of the only one that is meant. */
+  /** Read only the instance with this number. */
   readonly instance?: number;
-  /** What containers wrote before they were started again. */
+  /** Read the logs from before each container's last restart. */
   readonly previous?: true;
 }
 
-/** Where the API server is reached, and as whom. */
+/** The API server's address and the credentials for it. */
 export interface ApiServer {
-  /** `127.0.0.1:16003` */
+  /** Host and port, e.g. `127.0.0.1:16003`. */
   readonly address: string;
   readonly entry: Entry;
 }
 
-/** Between two looks for instances that came meanwhile. */
-const LOOK_MS = 1_000;
+/** How often to poll for new instances while following. */
+const POLL_MS = 1_000;
 const PODS = `/api/v1/namespaces/${NAMESPACE}/pods`;
 
 /**
- * One container that cannot be read keeps no other from being.
+ * Streams the logs of all containers of a service. An unreadable container does not affect the others.
  *
- * @param tell what was written, and why something could not be read
- * @param signal ends what follows; without `follow` it ends by itself
+ * @param sink receives log lines and read errors
+ * @param signal stops following; without `follow`, the call ends at the end of the logs
  */
 export async function instanceLogs(
   server: ApiServer,
   service: string,
-  wish: InstanceLogOptions,
-  tell: { readonly line: (line: LogLine) => void; readonly problem: (text: string) => void },
+  options: InstanceLogOptions,
+  sink: { readonly line: (line: LogLine) => void; readonly problem: (text: string) => void },
   signal: AbortSignal,
 ): Promise<void> {
-  const ask = (path: string) => answerOf(server, path, signal);
+  const request = (path: string) => apiGet(server, path, signal);
   const reading = new Map<string, Promise<unknown>>();
-  /** When a container wrote what was heard last. */
-  const heardAt = new Map<string, string>();
-  const said = new Set<string>();
+  /** Timestamp of the last line received from each container. */
+  const lastTimestamps = new Map<string, string>();
+  const reported = new Set<string>();
   const fail = (what: string) => (error: Error) => {
     const text = `${what}: ${error.message}`;
-    if (!signal.aborted && !said.has(text)) tell.problem(text);
-    said.add(text);
+    if (!signal.aborted && !reported.has(text)) sink.problem(text);
+    reported.add(text);
   };
-  const begin = (writer: Writer, isFirst: boolean): void => {
-    const since = heardAt.get(writer.id);
-    const lines = read(ask, pathOf(writer, wish, { isFirst, since }), (line) => {
-      // What it wrote in the same second comes again.
+  const begin = (run: ContainerRun, isFirst: boolean): void => {
+    const since = lastTimestamps.get(run.id);
+    const lines = read(request, pathOf(run, options, { isFirst, since }), (line) => {
+      // After a reconnect, the API server repeats lines from the same second.
       if (since !== undefined && line.at <= since) return;
-      heardAt.set(writer.id, line.at);
-      tell.line({ from: writer.name, ...line });
+      lastTimestamps.set(run.id, line.at);
+      sink.line({ from: run.name, ...line });
     });
-    // The way to one that runs on may be cut, by an hour of silence for example.
-    const again = () => wish.follow && writer.isRunning && reading.delete(writer.id);
-    reading.set(writer.id, lines.catch(fail(writer.name)).finally(again));
+    // The stream of a running container can break, e.g. after an hour without output, so reconnect on the next poll.
+    const again = () => options.follow && run.isRunning && reading.delete(run.id);
+    reading.set(run.id, lines.catch(fail(run.name)).finally(again));
   };
-  for (const writer of await writersOf(ask, service, wish)) begin(writer, true);
-  while (wish.follow && !signal.aborted) {
-    await sleep(LOOK_MS, undefined, { signal }).catch(() => undefined);
-    const writers = await writersOf(ask, service, wish).catch(fail(service));
-    for (const writer of writers ?? []) if (!reading.has(writer.id)) begin(writer, false);
+  for (const run of await listContainerRuns(request, service, options)) begin(run, true);
+  while (options.follow && !signal.aborted) {
+    await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
+    const runs = await listContainerRuns(request, service, options).catch(fail(service));
+    for (const run of runs ?? []) if (!reading.has(run.id)) begin(run, false);
   }
   await Promise.all(reading.values());
 }
 
-type Ask = (path: string) => Promise<IncomingMessage>;
+type ApiRequest = (path: string) => Promise<IncomingMessage>;
 
-/** A container, from its start to its end. */
-interface Writer {
+/** One run of a container. A restart gives it a new id. */
+interface ContainerRun {
   readonly id: string;
   readonly pod: string;
   readonly container: string;
@@ -84,18 +84,22 @@ interface Writer {
   readonly isRunning: boolean;
 }
 
-async function writersOf(ask: Ask, service: string, wish: InstanceLogOptions): Promise<Writer[]> {
+async function listContainerRuns(
+  request: ApiRequest,
+  service: string,
+  options: InstanceLogOptions,
+): Promise<ContainerRun[]> {
   const selector = encodeURIComponent(`${SERVICE_LABEL}=${service}`);
-  const { items } = JSON.parse(await text(await ask(`${PODS}?labelSelector=${selector}`))) as {
+  const { items } = JSON.parse(await text(await request(`${PODS}?labelSelector=${selector}`))) as {
     items: V1Pod[];
   };
   return items.flatMap(({ metadata, spec, status }) => {
     const number = metadata?.labels?.[NUMBER_LABEL] ?? '';
-    if (wish.instance !== undefined && Number(number) !== wish.instance) return [];
+    if (options.instance !== undefined && Number(number) !== options.instance) return [];
     const instance = `${service}@${number}`;
     return (status?.containerStatuses ?? []).flatMap(({ name, containerID, restartCount, state }) => {
-      // One that has not begun yet has written nothing.
-      if (wish.previous ? restartCount === 0 : !containerID) return [];
+      // A container that has not started has no logs.
+      if (options.previous ? restartCount === 0 : !containerID) return [];
       const isOnly = spec?.containers.length === 1;
       const pod = metadata?.name ?? '';
       return [
@@ -111,42 +115,46 @@ async function writersOf(ask: Ask, service: string, wish: InstanceLogOptions): P
   });
 }
 
-interface From {
-  /** What is there is wanted as the person said; of who came since, all of it. */
+interface LogPosition {
+  /** True for containers that existed at the start. Only their logs are limited to the last lines. */
   readonly isFirst: boolean;
-  /** Where it is read again. */
+  /** Timestamp to resume from after a reconnect. */
   readonly since: string | undefined;
 }
 
-function pathOf({ pod, container }: Writer, wish: InstanceLogOptions, { isFirst, since }: From): string {
-  const last = wish.grep === undefined ? lastLines(wish) : undefined;
+function pathOf(
+  { pod, container }: ContainerRun,
+  options: InstanceLogOptions,
+  { isFirst, since }: LogPosition,
+): string {
+  const last = options.grep === undefined ? lastLines(options) : undefined;
   const wanted = {
-    ...(wish.since === undefined ? {} : { sinceSeconds: String(Math.ceil(wish.since / 1_000)) }),
+    ...(options.since === undefined ? {} : { sinceSeconds: String(Math.ceil(options.since / 1_000)) }),
     ...(isFirst && last !== undefined ? { tailLines: String(last) } : {}),
   };
   const query = new URLSearchParams({
     container,
     timestamps: 'true',
-    ...(wish.follow ? { follow: 'true' } : {}),
-    ...(wish.previous ? { previous: 'true' } : {}),
+    ...(options.follow ? { follow: 'true' } : {}),
+    ...(options.previous ? { previous: 'true' } : {}),
     ...(since === undefined ? wanted : { sinceTime: since }),
   });
   return `${PODS}/${pod}/log?${query.toString()}`;
 }
 
 async function read(
-  ask: Ask,
+  request: ApiRequest,
   path: string,
-  heard: (line: Pick<LogLine, 'at' | 'text'>) => void,
+  onLine: (line: Pick<LogLine, 'at' | 'text'>) => void,
 ): Promise<void> {
-  for await (const line of linesOf(await ask(path))) {
+  for await (const line of linesOf(await request(path))) {
     const end = line.indexOf(' ');
-    heard({ at: line.slice(0, end), text: line.slice(end + 1) });
+    onLine({ at: line.slice(0, end), text: line.slice(end + 1) });
   }
 }
 
-/** @throws {ClientError} with the API server's own words where it refuses */
-async function answerOf(
+/** @throws {ClientError} with the API server's message if the request fails */
+async function apiGet(
   { address, entry }: ApiServer,
   path: string,
   signal: AbortSignal,
@@ -154,9 +162,9 @@ async function answerOf(
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
   const { authority: ca, certificate: cert, privateKey: key } = entry;
   get(`https://${address}${path}`, { ca, cert, key, signal }, resolve).on('error', reject);
-  const answer = await promise;
-  if (answer.statusCode === 200) return answer;
-  const said = await text(answer);
-  const { message = said } = JSON.parse(said || '{}') as { message?: string };
-  throw new ClientError(EXIT.failed, `Cannot read what instances wrote: ${message}`);
+  const response = await promise;
+  if (response.statusCode === 200) return response;
+  const reported = await text(response);
+  const { message = reported } = JSON.parse(reported || '{}') as { message?: string };
+  throw new ClientError(EXIT.failed, `Cannot read the logs of the instances: ${message}`);
 }

@@ -1,4 +1,4 @@
-/** A person's kubeconfig: a zone in it, beside whatever else is there. */
+/** Adds a zone to a user's kubeconfig, preserving its other entries. */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -14,18 +14,18 @@ const named = z.array(z.looseObject({ name: z.string() })).nullish();
 const schema = z.looseObject({ clusters: named, users: named, contexts: named });
 type Kubeconfig = z.output<typeof schema>;
 
-/** Where `zone tunnel` puts a zone's API server on the person's computer: another port for each zone there can be. */
+/** The local port of `zone tunnel` for a zone's API server. It is unique per environment and zone. */
 export const apiPort = ({ spec }: Pick<ZoneManifest, 'spec'>): number =>
   16_000 + spec.environment.index * 16 + spec.zone;
 
-/** kubectl's own: https://kubernetes.io/docs/concepts/configuration/organize-cluster-access-kubeconfig/ */
+/** The kubeconfig that kubectl uses: https://kubernetes.io/docs/concepts/configuration/organize-cluster-access-kubeconfig/ */
 export const kubectlFile = (): string =>
   process.env['KUBECONFIG']?.split(':').find((path) => path !== '') ?? join(homedir(), '.kube/config');
 
-/** One of the zone alone. */
+/** Path of a separate kubeconfig that holds only this zone. */
 export const ownFile = (domain: string): string => join(configHome(), 'kubeconfigs', `${domain}.yaml`);
 
-/** A kubeconfig in which the zone is the current one; its authority, key and certificate are in it. */
+/** Adds the zone, with its CA and the user's key and certificate embedded, and makes it the current context. */
 export function withZone(
   config: Kubeconfig,
   domain: string,
@@ -51,13 +51,13 @@ export function withZone(
   };
 }
 
-/** @throws {InvalidInput} when there is something else in the file; it is left as it is */
+/** @throws {InvalidInput} if the file is not a kubeconfig */
 export function readKubeconfig(path: string): Kubeconfig {
   if (!existsSync(path)) return {};
   return parse(schema, parseYaml(readFileSync(path), path) ?? {}, path);
 }
 
-/** For its owner alone, whatever it was before. */
+/** Replaces the file atomically with mode 0600, regardless of its previous mode. */
 export function writeKubeconfig(path: string, config: object): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const draft = `${path}.${process.pid}`;

@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream';
 
-/** Lines that end with "\n" alone: what programs write also has signs that others take for an end. */
+/** Splits a stream at "\n" only. Logs contain other characters, such as "\r", that `readline` treats as line ends. */
 export async function* linesOf(input: Readable): AsyncGenerator<string> {
   let rest = '';
   for await (const part of input.setEncoding('utf8')) {

@@ -1,4 +1,4 @@
-/** What the units of a machine write: its journal. */
+/** Reads a machine's systemd journal over SSH. */
 import { spawn } from 'node:child_process';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { untilTold } from '../until-told.ts';
@@ -8,53 +8,57 @@ import { lastLines, type LogLine, type LogFilter } from '../../domain/logs/logs.
 import { shellLine, type Way } from './ssh.ts';
 
 export interface MachineLogOptions extends LogFilter {
-  /** `kubelet` */
+  /** Read only this systemd unit, e.g. `kubelet`. */
   readonly unit?: string;
 }
 
 /** https://www.freedesktop.org/software/systemd/man/latest/journalctl.html */
-const commandOf = (wish: MachineLogOptions): string[] => [
+const commandOf = (options: MachineLogOptions): string[] => [
   'journalctl',
   '--no-pager',
   '--quiet',
   '--output=json',
   '--output-fields=MESSAGE,SYSLOG_IDENTIFIER',
-  `--lines=${lastLines(wish) ?? 'all'}`,
-  ...(wish.unit === undefined ? [] : [`--unit=${wish.unit}`]),
-  ...(wish.since === undefined ? [] : [`--since=-${Math.ceil(wish.since / 1_000)}s`]),
-  ...(wish.grep === undefined ? [] : [`--grep=${wish.grep}`, '--case-sensitive=yes']),
-  ...(wish.follow ? ['--follow'] : []),
+  `--lines=${lastLines(options) ?? 'all'}`,
+  ...(options.unit === undefined ? [] : [`--unit=${options.unit}`]),
+  ...(options.since === undefined ? [] : [`--since=-${Math.ceil(options.since / 1_000)}s`]),
+  ...(options.grep === undefined ? [] : [`--grep=${options.grep}`, '--case-sensitive=yes']),
+  ...(options.follow ? ['--follow'] : []),
 ];
 
-/** @throws {ClientError} when the machine cannot be read; ssh or the machine has said why */
+/** @throws {ClientError} if the journal cannot be read; ssh or journalctl has printed the reason to stderr */
 export async function machineLogs(
   { machine, sshArgs }: Way,
-  wish: MachineLogOptions,
-  heard: (line: LogLine) => void,
+  options: MachineLogOptions,
+  onLine: (line: LogLine) => void,
 ): Promise<void> {
-  const command = [...sshArgs, machine.machine, '--', shellLine(commandOf(wish))];
-  let isTold = false;
-  void untilTold().then(() => (isTold = true));
+  const command = [...sshArgs, machine.machine, '--', shellLine(commandOf(options))];
+  let isInterrupted = false;
+  void untilTold().then(() => (isInterrupted = true));
   const child = spawn('ssh', command, { stdio: ['ignore', 'pipe', 'inherit'] });
   const read = async () => {
-    for await (const line of linesOf(child.stdout)) heard(entryOf(line));
+    for await (const line of linesOf(child.stdout)) onLine(entryOf(line));
   };
   const [code] = await Promise.all([endOf(child), read()]);
-  // Journalctl ends with 1 where nothing matches, which is an answer.
-  if (code > 1 && !isTold)
+  // journalctl exits with 1 if nothing matches, which is not an error.
+  if (code > 1 && !isInterrupted)
     throw new ClientError(EXIT.failed, `Cannot read the journal of "${machine.machine}"`);
 }
 
-interface Entry {
+interface JournalEntry {
   /** Microseconds. */
   readonly __REALTIME_TIMESTAMP: string;
   readonly SYSLOG_IDENTIFIER?: string;
-  /** Bytes where it is no text; null where it is too long. */
+  /** Bytes if the message is not text; null if it is too long. */
   readonly MESSAGE: string | readonly number[] | null;
 }
 
 function entryOf(line: string): LogLine {
-  const { __REALTIME_TIMESTAMP: at, SYSLOG_IDENTIFIER: from = '', MESSAGE } = JSON.parse(line) as Entry;
+  const {
+    __REALTIME_TIMESTAMP: at,
+    SYSLOG_IDENTIFIER: from = '',
+    MESSAGE,
+  } = JSON.parse(line) as JournalEntry;
   const text = typeof MESSAGE === 'string' ? MESSAGE : Buffer.from(MESSAGE ?? []).toString();
   return { from, at: new Date(Number(at) / 1_000).toISOString(), text };
 }

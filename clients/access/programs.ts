@@ -1,4 +1,4 @@
-/** Finds the programs that access to a zone needs on the user's computer. */
+/** Finds the local programs that zone access needs: ssh and kubectl. */
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { executablesOnPath } from '../../toolchain/on-path.ts';
 import type { ObtainOptions, Tool } from '../../toolchain/tool.ts';
@@ -11,7 +11,7 @@ const SSH_CLIENT: Tool = {
 
 const isOnPath = (program: string): boolean => executablesOnPath(program).length > 0;
 
-/** Installs Debian's OpenSSH client if the computer has none. Only the demo does this: it runs as root and installs packages anyway. */
+/** Installs Debian's OpenSSH client if it is missing. Only for the demo, which already installs packages as root. */
 export async function installSsh(options: ObtainOptions): Promise<void> {
   if (isOnPath('ssh')) return;
   const { obtainTool } = await import('../../toolchain/engine.ts');
@@ -26,16 +26,16 @@ export function requireSsh(): void {
   });
 }
 
-/** The program to run for a name. If that is `kubectl` and the user has none, the toolchain obtains the zone's version. */
+/** Resolves a program name. If `kubectl` is not on PATH, the toolchain provides the version that matches the zone. */
 export async function programFor(
   name: string,
   kubernetesVersion: string,
-  say: (line: string) => void,
+  report: (line: string) => void,
 ): Promise<string> {
   if (name !== 'kubectl' || isOnPath(name)) return name;
   const { obtain, outlook } = await import('../../toolchain/index.ts');
   return obtain('kubectl', {
     kubernetes: kubernetesVersion,
-    onProgress: outlook((line) => say(`tools: ${line}`)),
+    onProgress: outlook((line) => report(`tools: ${line}`)),
   });
 }

@@ -1,4 +1,4 @@
-/** OpenSSH's client with a pass: machines know the person, and the person them, and nobody is asked whether a key is right. */
+/** Configures OpenSSH for a zone. User and host certificates authenticate both sides, so there is no host key prompt. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,39 +15,43 @@ import { requireSsh } from './programs.ts';
 export interface Way {
   readonly manifest: ZoneManifest;
   readonly entry: Entry;
-  /** The machine that was meant; the border where none was. */
+  /** The requested machine. Default: a running border. */
   readonly machine: MachineState;
-  /** Of files that hold the key; gone afterwards. */
+  /** Temporary folder with the key and SSH config. It is deleted afterwards. */
   readonly folder: string;
-  /** What `ssh` is told first; machines are called by their names then. */
+  /** Leading arguments for `ssh`. With them, machine names work as host names. */
   readonly sshArgs: readonly string[];
 }
 
 /**
- * Gives `body` the way to a machine of a zone: through its border, which alone can be reached.
+ * Calls `body` with an SSH configuration that reaches a zone's machine through a border, the only public entry point.
  *
- * @param node by any of its names, or `border` for one that runs; without it only that is passed, which everybody may who
- *   has a pass
- * @throws {ClientError} when there is no such machine, SSH is closed, or the user has no access
+ * @param node any name of a machine, or `border` for any running border. If omitted, the border is only used for port
+ *   forwarding, which needs no cluster-admin role.
+ * @throws {ClientError} if the machine does not exist, SSH is closed, or the user has no access
  */
 export async function withSsh<T>(
   zone: string,
   node: string | undefined,
-  body: (way: Way) => Promise<T>,
+  body: (access: Way) => Promise<T>,
 ): Promise<T> {
   const context = loadContext();
   const manifest = await findZone(zone, context);
-  mustLetIn(manifest);
+  assertSshOpen(manifest);
   requireSsh();
   const name = node === undefined || node === 'border' ? undefined : findMachine(manifest, node).machine;
   const entry = await enter(manifest.zone);
   if (node !== undefined && entry.may !== 'cluster-admin')
-    throw new ClientError(EXIT.refused, `Cannot enter "${node}": ${entry.person} may ${entry.may}`, {
-      expectation: 'somebody who may "cluster-admin"; the API server is reached by "zone tunnel"',
-    });
+    throw new ClientError(
+      EXIT.refused,
+      `Cannot connect to "${node}": ${entry.person} only has the role ${entry.may}`,
+      {
+        expectation: 'a user with the role "cluster-admin"; use "zone tunnel" to reach the API server',
+      },
+    );
   const machines = await withAws(context, (aws) => machineStates(aws, machinesOf(manifest)));
-  const border = mustRun(machines.filter(({ role }) => role === 'border'));
-  const machine = name === undefined ? border : mustRun(machines.filter((one) => one.machine === name));
+  const border = firstRunning(machines.filter(({ role }) => role === 'border'));
+  const machine = name === undefined ? border : firstRunning(machines.filter((one) => one.machine === name));
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-ssh-'));
   try {
     const write = (file: string, text: string) => writeFileSync(join(folder, file), text, { mode: 0o600 });
@@ -61,23 +65,23 @@ export async function withSsh<T>(
   }
 }
 
-/** The first that runs. @throws {ClientError} when none does */
-function mustRun(machines: readonly MachineState[]): MachineState {
+/** Returns the first running machine. @throws {ClientError} if none is running */
+function firstRunning(machines: readonly MachineState[]): MachineState {
   const found = machines.find(({ state }) => state === 'running');
   if (found !== undefined) return found;
   const [{ machine, state } = { machine: 'a border', state: 'gone' }] = machines;
   throw new ClientError(EXIT.failed, `Cannot reach "${machine}": it is ${state}`);
 }
 
-/** Words for the shell of a machine, where they arrive as they are. */
+/** Quotes arguments so that the remote shell passes them on unchanged. */
 export const shellLine = (words: readonly string[]): string => shellJoin([...words]);
 
-/** @throws {ClientError} before anything is asked for */
-function mustLetIn({ domain, spec }: Pick<ZoneManifest, 'domain' | 'spec'>): void {
+/** @throws {ClientError} if the zone allows SSH from no address range */
+function assertSshOpen({ domain, spec }: Pick<ZoneManifest, 'domain' | 'spec'>): void {
   if (spec.border.sshFrom.length > 0) return;
   throw new ClientError(
     EXIT.refused,
-    `Cannot enter "${domain}": SSH is closed because "border.sshFrom" is empty`,
+    `Cannot connect to "${domain}": SSH is closed because "border.sshFrom" is empty`,
     {
       expectation:
         'your address range in "border.sshFrom" of the zone file, then "zonewright zone update <file>"',
@@ -91,7 +95,7 @@ const configOf = (folder: string, machines: readonly MachineState[], border: str
     ...machines.flatMap(({ machine, role, node = '', publicIp, privateIp }) => [
       `Host ${machine}`,
       `  HostName ${role === 'border' ? publicIp : privateIp}`,
-      // The name in its certificate.
+      // The host name in the machine's SSH certificate.
       `  HostKeyAlias ${node}`,
       ...(role === 'border' ? [] : [`  ProxyJump ${border}`]),
     ]),

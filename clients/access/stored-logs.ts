@@ -1,4 +1,4 @@
-/** Logs as the border of a monitored zone keeps them: of all its machines and services, also of those that are gone. */
+/** Queries the logs that a monitored zone's border stores in VictoriaLogs, also for removed machines and services. */
 import { get, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -8,95 +8,99 @@ import { POD_LOGS } from '../../domain/machines/kept-logs.ts';
 import { NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { linesOf } from './lines.ts';
 
-/** Whose lines are meant: those of a machine's units, of a service's instances, or all. */
+/** Selects the logs of a machine's units, of a service's instances, or of the whole zone. */
 export type Whose =
   | { readonly machine: string; readonly unit?: string | undefined }
   | { readonly service: string; readonly instance?: number | undefined }
   | 'all';
 
 /**
- * @param address of the store, e.g. `127.0.0.1:16003`
- * @param machines names by the ids of instances; with them each line says on which it was written
- * @throws {ClientError} when the store does not understand what is looked for
+ * @param address address of VictoriaLogs, e.g. `127.0.0.1:16003`
+ * @param machines machine names by instance id; if given, each line names its machine
+ * @throws {ClientError} if VictoriaLogs rejects the query
  */
 export async function keptLogs(
   address: string,
-  { whose, wish, machines }: { whose: Whose; wish: LogFilter; machines?: ReadonlyMap<string, string> },
-  heard: (line: LogLine) => void,
+  {
+    whose: source,
+    wish: filter,
+    machines,
+  }: { whose: Whose; wish: LogFilter; machines?: ReadonlyMap<string, string> },
+  onLine: (line: LogLine) => void,
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    const answer = await ask(`http://${address}/select/logsql/${pathOf(whose, wish)}`, signal);
-    if (answer.statusCode !== 200)
-      throw new ClientError(EXIT.usage, `Cannot search the logs: ${(await text(answer)).trim()}`);
-    for await (const line of linesOf(answer)) heard(lineOf(JSON.parse(line) as Row, machines));
+    const response = await httpGet(`http://${address}/select/logsql/${pathOf(source, filter)}`, signal);
+    if (response.statusCode !== 200)
+      throw new ClientError(EXIT.usage, `Cannot search the logs: ${(await text(response)).trim()}`);
+    for await (const line of linesOf(response)) onLine(lineOf(JSON.parse(line) as Row, machines));
   } catch (error) {
     if (!signal.aborted) throw error;
   }
 }
 
-async function ask(url: string, signal: AbortSignal): Promise<IncomingMessage> {
+async function httpGet(url: string, signal: AbortSignal): Promise<IncomingMessage> {
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
   get(url, { signal }, resolve).on('error', reject);
   return promise;
 }
 
 /** https://docs.victoriametrics.com/victorialogs/querying/#http-api */
-function pathOf(whose: Whose, wish: LogFilter): string {
-  const query = queryOf(whose, wish);
-  const since = wish.since === undefined ? undefined : `${Math.ceil(wish.since / 1_000)}s`;
-  if (wish.follow) return `tail?${new URLSearchParams({ query, start_offset: since ?? '1m' }).toString()}`;
-  const last = lastLines(wish);
+function pathOf(source: Whose, filter: LogFilter): string {
+  const query = queryOf(source, filter);
+  const since = filter.since === undefined ? undefined : `${Math.ceil(filter.since / 1_000)}s`;
+  if (filter.follow) return `tail?${new URLSearchParams({ query, start_offset: since ?? '1m' }).toString()}`;
+  const last = lastLines(filter);
   const newest = last === undefined ? '' : ` | sort by (_time desc) limit ${last}`;
   const start = since === undefined ? {} : { start: `-${since}` };
   return `query?${new URLSearchParams({ ...start, query: query + newest }).toString()}`;
 }
 
-/** What containers write begins with the time, the stream, and whether the line is whole: `…Z stdout F hello`. */
-const WITHOUT_HEAD = 'extract if (file:*) "<at> <_> <_> <_msg>"';
+/** Strips the CRI prefix (time, stream and partial-line flag) from container lines such as `…Z stdout F hello`. */
+const STRIP_CRI_PREFIX = 'extract if (file:*) "<at> <_> <_> <_msg>"';
 
 /** https://docs.victoriametrics.com/victorialogs/logsql/ */
-function queryOf(whose: Whose, { grep }: LogFilter): string {
+function queryOf(source: Whose, { grep }: LogFilter): string {
   const fields = 'fields _time, _stream_id, at, file, _HOSTNAME, SYSLOG_IDENTIFIER, _msg';
-  if (grep === undefined) return [streamsOf(whose), WITHOUT_HEAD, fields].join(' | ');
+  if (grep === undefined) return [streamsOf(source), STRIP_CRI_PREFIX, fields].join(' | ');
   const matches = `_msg:~${JSON.stringify(grep)}`;
-  // Few lines match, and only those need be taken apart; but "^" is where a line begins without its head.
+  // Filter before stripping the prefix, which is faster. Not possible for a pattern anchored to the start of the line.
   const wanted = /\^|\\A/.test(grep) ? [] : [`filter ${matches}`];
-  const steps = [...withNeededText(grep), ...wanted, WITHOUT_HEAD, `filter ${matches}`, fields];
-  return [streamsOf(whose), ...steps].join(' | ');
+  const steps = [...withNeededText(grep), ...wanted, STRIP_CRI_PREFIX, `filter ${matches}`, fields];
+  return [streamsOf(source), ...steps].join(' | ');
 }
 
-/** Leaves few lines to a pattern, ten times as fast as the pattern itself. */
+/** Prefilters by the literal text that the pattern requires, which is ten times faster than the regular expression. */
 function withNeededText(grep: string): readonly string[] {
-  const ofAnyCase = grep.startsWith('(?i)');
-  const needed = neededText(ofAnyCase ? grep.slice(4) : grep);
+  const ignoresCase = grep.startsWith('(?i)');
+  const needed = neededText(ignoresCase ? grep.slice(4) : grep);
   if (needed.length === 0) return [];
-  const contains = ofAnyCase
+  const contains = ignoresCase
     ? (text: string) => `lower:*${JSON.stringify(inLowerCase(text))}*`
     : (text: string) => `_msg:*${JSON.stringify(text)}*`;
   const found = `filter ${needed.map((texts) => `(${texts.map(contains).join(' or ')})`).join(' ')}`;
-  return ofAnyCase ? ['format "<lc:_msg>" as lower', found] : [found];
+  return ignoresCase ? ['format "<lc:_msg>" as lower', found] : [found];
 }
 
-/** The longest part that is written in one way only; "(?i)s" means "ſ", too. */
+/** The longest substring with simple case folding. Excludes "s", because "(?i)s" also matches "ſ". */
 const inLowerCase = (text: string): string =>
   text
     .toLowerCase()
     .split(/s|[^ -~]+/)
     .reduce((longest, part) => (part.length > longest.length ? part : longest));
 
-function streamsOf(whose: Whose): string {
-  if (whose === 'all') return '*';
-  if ('service' in whose) {
-    const pod = `${NAMESPACE}_${whose.service}-g[0-9]+-${whose.instance ?? '[0-9]+'}_`;
+function streamsOf(source: Whose): string {
+  if (source === 'all') return '*';
+  if ('service' in source) {
+    const pod = `${NAMESPACE}_${source.service}-g[0-9]+-${source.instance ?? '[0-9]+'}_`;
     return `{file=~${JSON.stringify(`${POD_LOGS}/${pod}.+`)}}`;
   }
-  const { machine, unit } = whose;
-  const ofUnit = unit === undefined ? '' : ` _SYSTEMD_UNIT:~${JSON.stringify(unitPattern(unit))}`;
-  return `{_HOSTNAME=~"${machine}[.].+"}${ofUnit}`;
+  const { machine, unit } = source;
+  const unitFilter = unit === undefined ? '' : ` _SYSTEMD_UNIT:~${JSON.stringify(unitPattern(unit))}`;
+  return `{_HOSTNAME=~"${machine}[.].+"}${unitFilter}`;
 }
 
-/** As journalctl has it: `kubelet` is `kubelet.service`, and `web@*` all instances of `web`. */
+/** Matches units as journalctl does: `kubelet` means `kubelet.service`, and `web@*` all instances of `web`. */
 const unitPattern = (unit: string): string => {
   const name = /\.\w+$/.test(unit) ? unit : `${unit}.service`;
   return `^${name.replaceAll('.', '[.]').replaceAll('*', '.*')}$`;
@@ -105,7 +109,7 @@ const unitPattern = (unit: string): string => {
 interface Row {
   readonly _time: string;
   readonly _msg?: string;
-  /** When a container wrote it; `_time` is when it was read. */
+  /** When the container wrote the line. `_time` is when the line was collected. */
   readonly at?: string;
   readonly file?: string;
   readonly _HOSTNAME?: string;
@@ -119,7 +123,7 @@ function lineOf(row: Row, machines: ReadonlyMap<string, string> | undefined): Lo
   return { from: machines === undefined ? unit : `${machines.get(id) ?? id}/${unit}`, at: _time, text: _msg };
 }
 
-/** `web@7`, `web@7/redis`; `kube-system/coredns-x7k2` of what is no service. */
+/** Names a line's source: `web@7` or `web@7/redis` for a service, `kube-system/coredns-x7k2` for any other pod. */
 function containerOf(file: string): string {
   const [pods = '', container = ''] = file.slice(POD_LOGS.length + 1).split('/');
   const [namespace = '', pod = ''] = pods.split('_');

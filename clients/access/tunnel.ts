@@ -7,34 +7,38 @@ import { endOf } from './foreground.ts';
 import { apiPort, withZone, writeKubeconfig } from './kubeconfig.ts';
 import type { Way } from './ssh.ts';
 
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 /**
- * Opens a port of this computer to one of a machine, or to the API server through the border's own proxy.
+ * Forwards a local port to a machine's port, or to the API server through the border's proxy.
  *
- * @param there port of the machine; without it the API server is meant
- * @returns once it is open; `env` is what a program needs to find the zone by kubectl's rules
- * @throws {ClientError} when the port is taken or the way is shut; ssh has said why
+ * @param remotePort the machine's port. Default: the API server.
+ * @returns the open tunnel; `env` sets KUBECONFIG for programs that use it
+ * @throws {ClientError} if the local port is in use or ssh fails; ssh prints the reason to stderr
  */
-export async function openTunnel(way: Way, there: number | undefined, here = apiPort(way.manifest)) {
-  const { machine, sshArgs, folder, manifest, entry } = way;
-  if (await isOpen(here))
-    throw new ClientError(EXIT.refused, `Cannot open a tunnel at port ${here}: something listens there`, {
-      expectation: 'another one, by "--port"',
+export async function openTunnel(
+  access: Way,
+  remotePort: number | undefined,
+  localPort = apiPort(access.manifest),
+) {
+  const { machine, sshArgs, folder, manifest, entry } = access;
+  if (await isOpen(localPort))
+    throw new ClientError(EXIT.refused, `Cannot open a tunnel at port ${localPort}: the port is in use`, {
+      expectation: 'a free port; choose one with "--port"',
     });
-  const target = there === undefined ? '127.0.0.1:6443' : `${machine.privateIp}:${there}`;
-  const forward = ['-N', '-o', 'ExitOnForwardFailure=yes', '-L', `127.0.0.1:${here}:${target}`];
+  const target = remotePort === undefined ? '127.0.0.1:6443' : `${machine.privateIp}:${remotePort}`;
+  const forward = ['-N', '-o', 'ExitOnForwardFailure=yes', '-L', `127.0.0.1:${localPort}:${target}`];
   const child = spawn('ssh', [...sshArgs, ...forward, machine.machine], {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const state = { isOver: false };
   const ended = endOf(child).finally(() => (state.isOver = true));
-  while (!state.isOver && !(await isOpen(here))) await Promise.race([ended, sleep(LOOK_MS)]);
+  while (!state.isOver && !(await isOpen(localPort))) await Promise.race([ended, sleep(POLL_MS)]);
   if (state.isOver) throw new ClientError(EXIT.failed, `Cannot open a tunnel to "${machine.machine}"`);
   const file = join(folder, 'kubeconfig');
-  writeKubeconfig(file, withZone({}, manifest.domain, `https://127.0.0.1:${here}`, entry));
+  writeKubeconfig(file, withZone({}, manifest.domain, `https://127.0.0.1:${localPort}`, entry));
   const env = { ...process.env, KUBECONFIG: file };
-  return { address: `127.0.0.1:${here}`, env, ended, close: () => child.kill() };
+  return { address: `127.0.0.1:${localPort}`, env, ended, close: () => child.kill() };
 }
 
 function isOpen(port: number): Promise<boolean> {

@@ -1,37 +1,37 @@
-/** Pages for people who would rather look than type: each shows what commands print, and changes nothing. */
+/** The pages of the read-only dashboard. Each shows the output of CLI commands. */
 import { moment } from '../../domain/text/time.ts';
 import { pageOf } from '../pictures/page.ts';
 import { escaped } from '../pictures/svg.ts';
 import { drawZone } from '../pictures/zone.ts';
 import type { Document, Documents } from '../terminal/documents.ts';
 
-/** What a command gives. */
+/** The output of a CLI command. */
 export interface Answer {
   readonly document: Document | undefined;
   readonly text: string;
-  /** What it said on the way, also why it failed. */
+  /** The command's progress and error output. */
   readonly said: string;
 }
 export type Ask = (...args: readonly string[]) => Promise<Answer>;
 
-/** The page of a path; `undefined` where there is none. */
-export async function pageAt(path: string, ask: Ask): Promise<string | undefined> {
+/** Renders the page for a URL path. Returns `undefined` for an unknown path. */
+export async function pageAt(path: string, run: Ask): Promise<string | undefined> {
   const [, noun = '', name = ''] = /^\/(?:(zones|operations)\/([^/]+))?$/.exec(path) ?? [undefined, 'none'];
   if (noun === 'none') return undefined;
-  if (noun === '') return home(ask);
+  if (noun === '') return home(run);
   const wanted = decodeURIComponent(name);
-  return noun === 'zones' ? zonePage(wanted, ask) : operationPage(wanted, ask);
+  return noun === 'zones' ? zonePage(wanted, run) : operationPage(wanted, run);
 }
 
-async function home(ask: Ask): Promise<string> {
+async function home(run: Ask): Promise<string> {
   const [zones, open, past] = await Promise.all([
-    ask('zone', 'list'),
-    ask('op', 'list'),
-    ask('op', 'list', '--since', '24h'),
+    run('zone', 'list'),
+    run('op', 'list'),
+    run('op', 'list', '--since', '24h'),
   ]);
   return page('zonewright', [
     heading('Zones'),
-    listOr<'zones/1'>(zones, 'zones/1', (found) =>
+    renderDocument<'zones/1'>(zones, 'zones/1', (found) =>
       tableOf(
         ['zone', 'state', 'domain', 'changed (UTC)'],
         found.zones.map((one) => [
@@ -40,60 +40,60 @@ async function home(ask: Ask): Promise<string> {
         ]),
       ),
     ),
-    heading('At work'),
-    listOr<'operations/1'>(open, 'operations/1', operationsTable),
+    heading('Running operations'),
+    renderDocument<'operations/1'>(open, 'operations/1', operationsTable),
     heading('Ended in the last 24 hours'),
-    listOr<'operations/1'>(past, 'operations/1', ({ operations }) =>
+    renderDocument<'operations/1'>(past, 'operations/1', ({ operations }) =>
       operationsTable({ operations: operations.filter(({ endedAt }) => endedAt !== undefined) }),
     ),
   ]);
 }
 
-async function zonePage(zone: string, ask: Ask): Promise<string> {
+async function zonePage(zone: string, run: Ask): Promise<string> {
   const [shown, backups] = await Promise.all([
-    ask('zone', 'show', '--', zone),
-    ask('etcd', 'backups', '--', zone),
+    run('zone', 'show', '--', zone),
+    run('etcd', 'backups', '--', zone),
   ]);
-  const picture = listOr<'zone/1'>(shown, 'zone/1', (found) => drawZone(found, found));
+  const picture = renderDocument<'zone/1'>(shown, 'zone/1', (found) => drawZone(found, found));
   return page(
     zone,
-    [picture, heading('How it is'), words(shown), heading('Backups'), words(backups)],
+    [picture, heading('Status'), preformatted(shown), heading('Backups'), preformatted(backups)],
     ZONE_REFRESH_SECONDS,
   );
 }
 
-async function operationPage(operation: string, ask: Ask): Promise<string> {
+async function operationPage(operation: string, run: Ask): Promise<string> {
   const [picture, text] = await Promise.all([
-    ask('op', 'show', '--timeline=svg', '--', operation),
-    ask('op', 'explain', '--', operation),
+    run('op', 'show', '--timeline=svg', '--', operation),
+    run('op', 'explain', '--', operation),
   ]);
-  return page(operation, [words(text), picture.text]);
+  return page(operation, [preformatted(text), picture.text]);
 }
 
 const page = (title: string, parts: readonly string[], seconds = REFRESH_SECONDS): string =>
   pageOf(title, ['<p><a href="/">zonewright</a></p>', ...parts].join('\n'), seconds);
 const REFRESH_SECONDS = 15;
-/** Somebody inside the zone is asked each time. */
+/** Longer, because each refresh queries the zone's Temporal worker. */
 const ZONE_REFRESH_SECONDS = 60;
 
 const heading = (title: string): string => `<h2>${escaped(title)}</h2>`;
-const words = ({ text, said }: Answer): string => `<pre>${escaped(text || said)}</pre>`;
+const preformatted = ({ text, said }: Answer): string => `<pre>${escaped(text || said)}</pre>`;
 const link = (noun: 'zones' | 'operations', name: string): string =>
   `<a href="/${noun}/${encodeURIComponent(name)}">${escaped(name)}</a>`;
 
-/** A document as `show` has it; what the command says where it gives another. */
-function listOr<F extends keyof Documents>(
-  answer: Answer,
+/** Renders the command's document with `show` if it has the expected format, and the command's text otherwise. */
+function renderDocument<F extends keyof Documents>(
+  output: Answer,
   format: F,
   show: (document: Documents[F]) => string,
 ): string {
-  const { document } = answer;
-  return document?.format === format ? show(document as unknown as Documents[F]) : words(answer);
+  const { document } = output;
+  return document?.format === format ? show(document as unknown as Documents[F]) : preformatted(output);
 }
 
 const operationsTable = ({ operations }: Pick<Documents['operations/1'], 'operations'>): string =>
   tableOf(
-    ['operation', 'type', 'zone', 'state', 'started (UTC)', 'by', 'says'],
+    ['operation', 'type', 'zone', 'state', 'started (UTC)', 'by', 'status'],
     operations.map((one) => [
       link('operations', one.operation),
       ...[one.type, one.zone ?? '', one.state, moment(one.startedAt), one.actor ?? ''].map(escaped),

@@ -1,4 +1,4 @@
-/** Backups of a zone's etcd, as the zone store holds them. */
+/** Reads a zone's etcd backups and retention settings from the zone store. */
 import { readBackups } from '../../domain/etcd/catalogue.ts';
 import type { Backup, BackupStore } from '../../domain/etcd/catalogue.ts';
 import { changeRetention, readRetention, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
@@ -7,19 +7,19 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { listObjects, readSeen, writeOver } from '../../connections/zone-store.ts';
 
-/** The latest first. */
+/** Lists a zone's backups, newest first. */
 export const listBackups = (aws: Pick<AwsClients, 's3'>, bucket: string, zone: string): Promise<Backup[]> =>
   readBackups(storeOf(aws, bucket), zone, Date.now());
 
-/** The same, of the zone store of a context. */
+/** Like `listBackups`, using the context's zone store. */
 export const backupsOf = (context: ZonewrightContext, zone: string): Promise<Backup[]> =>
   withAws(context, (aws) => listBackups(aws, context.store.bucket, zone));
 
-/** By which rules and pins a zone's backups are kept. */
+/** Reads a zone's retention rules and pinned backups. */
 export const retentionOf = (context: ZonewrightContext, zone: string): Promise<RetentionRecord> =>
   withAws(context, (aws) => readRetention(storeOf(aws, context.store.bucket), zone));
 
-/** Writes what `change` makes of them. */
+/** Applies `change` to the zone's retention record and stores the result. */
 export const changeRetentionOf = (
   context: ZonewrightContext,
   zone: string,
@@ -30,17 +30,17 @@ export const changeRetentionOf = (
 const storeOf = (aws: Pick<AwsClients, 's3'>, bucket: string): BackupStore => ({
   list: (prefix) => listObjects(aws, bucket, prefix),
   read: (key) => readSeen(aws, bucket, key),
-  write: (key, text, seen) => writeOver(aws, { bucket, key }, text, seen),
+  write: (key, text, etag) => writeOver(aws, { bucket, key }, text, etag),
 });
 
-/** Stands for the newest backup that has a snapshot. */
+/** Alias for the newest suitable backup. */
 export const LATEST = 'latest';
 
 /**
- * The backup that a person means: by its name, by an unmistakable part of it, or as the latest.
+ * Selects a backup by its name, by a unique substring of its name, or as `latest`.
  *
- * @param wanted what makes one acceptable for `latest`; what it is for is said in the error
- * @throws {ClientError} when there is none, or more than one
+ * @param wanted `isFit` selects the candidates for `latest`; `what` describes them in the error
+ * @throws {ClientError} if no backup or more than one matches
  */
 export function chooseBackup(
   backups: readonly Backup[],
@@ -52,14 +52,14 @@ export function chooseBackup(
     const latest = backups.find(wanted.isFit);
     if (latest) return latest;
     throw new ClientError(EXIT.usage, `Cannot find a ${wanted.what} of zone "${zone}"`, {
-      expectation: `one; make it with "zonewright etcd backup ${zone}"`,
+      expectation: `an existing backup; create one with "zonewright etcd backup ${zone}"`,
     });
   }
   const exact = backups.find(({ backup }) => backup === name);
-  const alike = exact ? [exact] : backups.filter(({ backup }) => backup.includes(name));
-  const [found] = alike;
-  if (found && alike.length === 1) return found;
-  const problem = found ? `${alike.length} backups match` : 'there is none of this name';
+  const matching = exact ? [exact] : backups.filter(({ backup }) => backup.includes(name));
+  const [found] = matching;
+  if (found && matching.length === 1) return found;
+  const problem = found ? `${matching.length} backups match` : 'no backup has this name';
   throw new ClientError(EXIT.usage, `Cannot tell which backup of zone "${zone}" is "${name}": ${problem}`, {
     expectation: `"${LATEST}" or a name that "zonewright etcd backups ${zone}" shows`,
   });

@@ -1,4 +1,4 @@
-/** Backups that somebody wants to stay, whatever the rules of their zone say. */
+/** Pins and unpins backups. A pinned backup is exempt from the zone's retention rules. */
 import { loadContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
@@ -11,7 +11,7 @@ export interface PinnedBackup {
   readonly backup: string;
 }
 
-/** @throws {ClientError} when there is no such backup, or nobody knows that it is worth keeping */
+/** @throws {ClientError} if the backup does not exist or is not proven */
 export async function pinBackup(name: string, wanted: string, pin: Pin): Promise<PinnedBackup> {
   const context = loadContext();
   const { zone } = await findZone(name, context);
@@ -20,14 +20,14 @@ export async function pinBackup(name: string, wanted: string, pin: Pin): Promise
   const { backup, state } = found;
   if (!isProven(found)) {
     throw new ClientError(EXIT.refused, `Cannot pin backup "${backup}": it is ${state}`, {
-      expectation: `a proven one; "zonewright etcd prove ${zone} ${backup}" proves it`,
+      expectation: `a proven backup; prove it with "zonewright etcd prove ${zone} ${backup}"`,
     });
   }
   await changeRetentionOf(context, zone, (record) => withPin(record, backup, pin));
   return { zone, backup };
 }
 
-/** Changes nothing where it is not pinned. */
+/** Does nothing if the backup is not pinned. */
 export async function unpinBackup(name: string, wanted: string): Promise<PinnedBackup> {
   const context = loadContext();
   const { zone } = await findZone(name, context);

@@ -1,4 +1,4 @@
-/** Follows what the machines of a bake write into the zone store while they work. */
+/** Follows the logs that a bake's builder and tester machines write to the zone store. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GetObjectCommand, paginateListObjectsV2 } from '@aws-sdk/client-s3';
 import { bakePrefix } from '../../domain/image/archive.ts';
@@ -6,7 +6,7 @@ import { everything } from '../../domain/pages.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 
 export interface LogLines {
-  /** Where they come from: the builder's or the tester's folder. */
+  /** The folder of the machine that wrote the lines: the builder or the tester. */
   readonly source: string;
   readonly lines: readonly string[];
 }
@@ -14,8 +14,8 @@ export interface LogLines {
 const POLL_MS = 2_000;
 
 /**
- * Yields new lines of all logs of a bake until told to stop. A machine writes its log anew each time, longer; what was
- * there already is not said again.
+ * Yields the new lines of a bake's logs until `signal` is aborted. A machine uploads its whole log each time, so lines
+ * that were already yielded are skipped.
  */
 export async function* followBakeLog(
   { s3 }: Pick<AwsClients, 's3'>,
@@ -23,25 +23,25 @@ export async function* followBakeLog(
   bakeId: string,
   signal: AbortSignal,
 ): AsyncGenerator<LogLines> {
-  const said = new Map<string, { etag: string; length: number; rest: boolean }>();
+  const progress = new Map<string, { etag: string; length: number; rest: boolean }>();
   for (let last = false; !last;) {
-    // Once more after the end, for what was written last.
+    // Poll once more after the abort, to get the final lines.
     last = signal.aborted;
     const prefix = bakePrefix(bakeId);
     const pages = paginateListObjectsV2({ client: s3 }, { Bucket: bucket, Prefix: prefix });
     const objects = await everything(pages, ({ Contents }) => Contents);
     for (const { Key = '', ETag = '' } of objects.filter(({ Key: key }) => key?.endsWith('/log'))) {
-      const before = said.get(Key);
+      const before = progress.get(Key);
       if (before?.etag === ETag && !(last && before.rest)) continue;
       const { Body } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key }));
       const text = (await Body?.transformToString()) ?? '';
-      // Only whole lines, so that a line is said once.
+      // Hold back an incomplete last line, so that each line is yielded once.
       const whole = text.slice(0, last ? undefined : text.lastIndexOf('\n') + 1);
       const lines = whole
         .slice(before?.length ?? 0)
         .split('\n')
         .filter(Boolean);
-      said.set(Key, { etag: ETag, length: whole.length, rest: whole.length < text.length });
+      progress.set(Key, { etag: ETag, length: whole.length, rest: whole.length < text.length });
       if (lines.length > 0) yield { source: Key.slice(prefix.length, -'/log'.length), lines };
     }
     // An abort only ends the sleep early: the loop then polls one last time.

@@ -1,4 +1,4 @@
-/** The images that were baked, as their tags tell, and what uses them. */
+/** Lists and removes baked images, which are identified by their tags, and finds what uses them. */
 import type { Image } from '@aws-sdk/client-ec2';
 import { everything } from '../../domain/pages.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
@@ -13,12 +13,12 @@ export interface BakedImage {
   readonly id: string;
   readonly name: string;
   readonly recipe: string;
-  /** Id of the bake: the same content has the same one. */
+  /** Id of the bake. Bakes with the same content have the same id. */
   readonly bake: string;
   readonly recipeDigest: string;
   readonly sourceImage: string;
   readonly architecture: string;
-  /** False until it booted and passed its tests. */
+  /** True once the image has passed its boot test. */
   readonly verified: boolean;
   readonly state: string;
   readonly createdAt: string;
@@ -46,7 +46,7 @@ function bakedImage(image: Image): BakedImage {
   };
 }
 
-/** Every image of this account that a bake made, the latest first. */
+/** Lists the account's baked images, newest first. */
 export async function listImages({ ec2 }: Pick<AwsClients, 'ec2'>): Promise<BakedImage[]> {
   const Filters = [{ Name: 'tag-key', Values: ['zonewright:bake'] }];
   const pages = paginateDescribeImages({ client: ec2 }, { Owners: ['self'], Filters });
@@ -54,17 +54,17 @@ export async function listImages({ ec2 }: Pick<AwsClients, 'ec2'>): Promise<Bake
   return images.map(bakedImage).toSorted((a, b) => b.createdAt.localeCompare(a.createdAt));
 }
 
-/** @throws {ClientError} when no bake made an image of this id or name */
+/** @throws {ClientError} if no baked image has this id or name */
 export async function findImage(aws: Pick<AwsClients, 'ec2'>, idOrName: string): Promise<BakedImage> {
   const images = await listImages(aws);
   const found = images.find(({ id, name }) => id === idOrName || name === idOrName);
   if (found !== undefined) return found;
   throw new ClientError(EXIT.usage, `Cannot find image "${idOrName}"`, {
-    expectation: 'the id or name of one that "zonewright image list" shows',
+    expectation: 'an image id or name that "zonewright image list" shows',
   });
 }
 
-/** The verified image of a bake, or of a recipe's digest. */
+/** Finds a verified image by bake id or recipe digest. */
 export async function findVerified(
   aws: Pick<AwsClients, 'ec2'>,
   wanted: { readonly bake: string } | { readonly recipeDigest: string },
@@ -78,7 +78,7 @@ export async function findVerified(
   );
 }
 
-/** Names of zones and ids of machines that need the image. */
+/** Lists the zones and instances that use the image. */
 export async function usersOf(
   { ec2 }: Pick<AwsClients, 'ec2'>,
   image: BakedImage,
@@ -93,7 +93,7 @@ export async function usersOf(
   return [...zones.map(({ domain }) => `zone ${domain}`), ...machines.map((id) => `machine ${id}`)];
 }
 
-/** Removes an image with its snapshots; what is gone already, or in use by another image, is no error. */
+/** Removes an image and its snapshots. Ignores those that are already deleted or used by another image. */
 export async function removeImage({ ec2 }: Pick<AwsClients, 'ec2'>, image: BakedImage): Promise<void> {
   await unlessGone(ec2.send(new DeregisterImageCommand({ ImageId: image.id })));
   for (const SnapshotId of image.snapshots)
@@ -114,7 +114,7 @@ export function garbage(images: readonly BakedImage[], keep: number): BakedImage
   const kept = new Map<string, number>();
   const newestFirst = images.toSorted((a, b) => b.createdAt.localeCompare(a.createdAt));
   return newestFirst.filter((image) => {
-    if (image.state === 'pending') return false; // a bake is making it
+    if (image.state === 'pending') return false; // a bake is still creating it
     if (!image.verified) return true;
     const already = kept.get(image.recipe) ?? 0;
     kept.set(image.recipe, already + 1);

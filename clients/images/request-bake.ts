@@ -18,9 +18,9 @@ export interface BakeRequest {
   readonly workflowId: string;
   readonly packed: PackedRecipe;
   readonly sourceImage: SourceImage;
-  /** Its image, where that is there already: no builder is needed then. */
+  /** The verified image of this bake, if it already exists. No builder is launched then. */
   readonly baked: BakedImage | undefined;
-  /** What `BakeAmi` takes, but for actor and reason. */
+  /** The input of `BakeAmi`, except for actor and reason. */
   readonly input: {
     readonly environment: string;
     readonly content: BakeContent;
@@ -29,11 +29,11 @@ export interface BakeRequest {
   };
 }
 
-/** Where and on what an image is baked; both are found out without it. */
+/** Overrides for the builder instance. */
 export interface Builder {
-  /** Any that has the type without it. */
+  /** Default: any availability zone that offers the instance type. */
   readonly availabilityZone?: string;
-  /** In place of the recipe's. */
+  /** Default: the recipe's instance type. */
   readonly instanceType?: string;
 }
 
@@ -43,12 +43,12 @@ export interface BakeRequestOptions extends Builder {
   readonly extras?: readonly Extra[];
   /** Version of the Kubernetes tools. Default: the recipe's own, or else `DEFAULT_KUBERNETES`. */
   readonly kubernetes?: string | undefined;
-  /** The AMI for recipes that name none, as `findSourceImage` takes it. Default: Debian's official image. */
+  /** The source AMI for recipes that specify none, in `findSourceImage` syntax. Default: Debian's official image. */
   readonly defaultSource?: string;
   readonly onProgress?: (what: string) => void;
 }
 
-/** Packs a recipe and says which bake that is. Nothing is started, and nothing changes in the cloud. */
+/** Packs a recipe and computes its bake request. Starts nothing and changes nothing in AWS. */
 export async function requestBake(
   context: ZonewrightContext,
   options: BakeRequestOptions,
@@ -62,7 +62,7 @@ export async function requestBake(
   const { instanceType = recipe.instanceType, availabilityZone: place } = options;
   const builder = { instanceType, ...(place === undefined ? {} : { availabilityZone: place }) };
   const { accountId, sourceImage, availabilityZone } = await withAws(context, (aws) =>
-    askAws(context, aws, `${folder}/recipe.yaml`, source, { architecture, ...builder }),
+    resolveInAws(context, aws, `${folder}/recipe.yaml`, source, { architecture, ...builder }),
   );
   const kubernetes = kubernetesOf(recipe);
   const content: BakeContent = {
@@ -83,10 +83,10 @@ export async function requestBake(
     },
   };
   const baked = await withAws(context, async (aws) => {
-    const there = await findVerified(aws, { bake: bakeId(content) });
+    const existing = await findVerified(aws, { bake: bakeId(content) });
     const needs = { vpcs: 1, addresses: 0, instanceTypes: [instanceType] };
-    if (there === undefined) await mustHaveQuota(aws, context, `${folder}/recipe.yaml`, needs);
-    return there;
+    if (existing === undefined) await mustHaveQuota(aws, context, `${folder}/recipe.yaml`, needs);
+    return existing;
   });
   const { environment, store } = context;
   return {
@@ -103,8 +103,8 @@ export async function requestBake(
   };
 }
 
-/** What only AWS knows of a bake. @throws {InvalidInput} when there is no such image, or no machine for the builder */
-async function askAws(
+/** Resolves the account, source image and availability zone. @throws {InvalidInput} if one is unavailable */
+async function resolveInAws(
   context: ZonewrightContext,
   aws: AwsClients,
   file: string,
@@ -121,7 +121,7 @@ async function askAws(
   return { accountId, sourceImage, availabilityZone };
 }
 
-/** Puts the recipe of a bake into the zone store, where its builder fetches it; without it the bake cannot be started. */
+/** Uploads a bake's recipe to the zone store for the builder. Must be called before the bake starts. */
 export async function sendRecipe(
   context: ZonewrightContext,
   { packed }: Pick<BakeRequest, 'packed'>,
@@ -131,7 +131,7 @@ export async function sendRecipe(
   await withAws(context, ({ s3 }) => uploadRecipe(s3, context.store.bucket, packed));
 }
 
-/** Hosts install the recipe of their zone's image. One that needs no bake may have been baked by way of another store. */
+/** Non-EC2 hosts install the zone image's recipe. Uploads it if no bake will: the image may be from another store. */
 export async function sendRecipeForHosts(
   context: ZonewrightContext,
   { hosts }: Pick<ZoneSpec, 'hosts'>,

@@ -10,28 +10,28 @@ import { otherKubernetes } from '../../domain/zone/spec/versions.ts';
 
 const { paginateDescribeImages } = loadEc2();
 
-/** An image as AWS has it. */
+/** An AMI as EC2 describes it. */
 export interface SourceImage {
   readonly id: string;
   readonly name: string;
-  /** Account that it belongs to. */
+  /** The account that owns the image. */
   readonly owner: string;
   readonly architecture: string;
   readonly rootDevice?: string | undefined;
-  /** Names of the agents in it, where a bake made it. */
+  /** Names of the agents in the image, if zonewright baked it. */
   readonly agents?: readonly string[];
   readonly tags: Tags;
-  /** Minor version, where it says so. */
+  /** Kubernetes minor version, if the image is tagged with one. */
   readonly kubernetes?: string | undefined;
 }
 
-/** What can be said of an image before it is baked, too. */
+/** The facts about an image that are known even before it is baked. */
 export type ImageFacts = Pick<SourceImage, 'architecture' | 'kubernetes'>;
 
 type Ec2 = Pick<AwsClients, 'ec2'>;
 
-/** An account, or what AWS calls some of them; then a name, in which `*` and `?` are wildcards. */
-const OF_OTHERS = /^(\d{12}|amazon|aws-marketplace)\/(.+)$/;
+/** `owner/name`: an account id or AWS owner alias, then a name in which `*` and `?` are wildcards. */
+const OWNER_AND_NAME = /^(\d{12}|amazon|aws-marketplace)\/(.+)$/;
 
 /** The AWS account in which Debian publishes its cloud images. */
 const DEBIAN_ACCOUNT = '136693071363';
@@ -47,11 +47,11 @@ export function debianImage(architecture: keyof typeof DEBIAN_ARCHITECTURES): st
 }
 
 /**
- * The image that is meant: by its id, as `name` for one of this account, as `owner/name` for one of another. Anybody can
- * publish an image under any name, so a name alone never means a stranger's.
+ * Finds an image by id, by `name` in this account, or by `owner/name`. Any account can publish an image under any name,
+ * so a bare name never matches another account's image.
  *
- * @param architecture that it must have; any without it
- * @returns the newest that machines can boot from, or why there is none
+ * @param architecture the required architecture. Default: any.
+ * @returns the newest bootable match, or the unmet requirement
  */
 export async function findSourceImage(
   aws: Ec2,
@@ -65,12 +65,12 @@ export async function findSourceImage(
   const newest = usable.toSorted((a, b) => (a.CreationDate ?? '').localeCompare(b.CreationDate ?? '')).at(-1);
   if (newest !== undefined) return sourceImage(newest);
   const [other] = images;
-  return { expected: other ? whyNot(other, architecture) : await whoseElse(aws, wanted) };
+  return { expected: other ? unmetRequirement(other, architecture) : await notFoundHint(aws, wanted) };
 }
 
 function requestFor(wanted: string): DescribeImagesCommandInput {
   if (/^ami-[0-9a-f]+$/.test(wanted)) return { Filters: [{ Name: 'image-id', Values: [wanted] }] };
-  const [, owner = 'self', name = wanted] = OF_OTHERS.exec(wanted) ?? [];
+  const [, owner = 'self', name = wanted] = OWNER_AND_NAME.exec(wanted) ?? [];
   return { Owners: [owner], Filters: [{ Name: 'name', Values: [name] }] };
 }
 
@@ -80,7 +80,7 @@ const imagesOf = ({ ec2 }: Ec2, request: DescribeImagesCommandInput): Promise<Im
 const isBootable = ({ State, RootDeviceType }: Image): boolean =>
   State === 'available' && RootDeviceType === 'ebs';
 
-/** An image that machines of a zone boot from, by its id, or what is expected instead: with its Kubernetes and all agents that it asks for. */
+/** Finds a zone's image by id and checks its Kubernetes version and agents. Returns the unmet requirement if any. */
 export async function findZoneImage(
   aws: Ec2,
   id: string,
@@ -99,11 +99,11 @@ export async function findZoneImage(
   );
   if (lacking.length === 0) return image;
   return {
-    expected: `an image with the agent "${lacking.join('", "')}": ${id} was baked by another version, or for zones that do not ask for it`,
+    expected: `an image with the agent "${lacking.join('", "')}": ${id} was baked by another release, or for zones that do not need that agent`,
   };
 }
 
-/** Versions of Kubernetes by the ids of images; none of those that are gone, or do not say it. */
+/** Maps image ids to their Kubernetes versions. Deleted and untagged images have none. */
 export async function kubernetesIn(
   aws: Ec2,
   ids: readonly string[],
@@ -128,18 +128,21 @@ function agentsIn({ Tags = [] }: Image): Pick<SourceImage, 'agents'> {
   return tag?.Value === undefined ? {} : { agents: tag.Value.split(' ') };
 }
 
-function whyNot({ ImageId, State, RootDeviceType, Architecture }: Image, architecture?: string): string {
+function unmetRequirement(
+  { ImageId, State, RootDeviceType, Architecture }: Image,
+  architecture?: string,
+): string {
   if (State !== 'available') return `an image that is available: ${ImageId} is ${State}`;
   if (RootDeviceType !== 'ebs') return `an image on EBS: the root of ${ImageId} is ${RootDeviceType}`;
   return `an image for ${architecture}: ${ImageId} is for ${Architecture}`;
 }
 
-async function whoseElse(aws: Ec2, wanted: string): Promise<string> {
+async function notFoundHint(aws: Ec2, wanted: string): Promise<string> {
   const expected =
     'an image that exists in this region, by id, by name for one of this account, or as owner/name';
-  if (/^ami-/.test(wanted) || OF_OTHERS.test(wanted)) return expected;
+  if (/^ami-/.test(wanted) || OWNER_AND_NAME.test(wanted)) return expected;
   const others = await imagesOf(aws, { Filters: [{ Name: 'name', Values: [wanted] }] });
   const owners = [...new Set(others.map(({ OwnerId = '' }) => OwnerId))].slice(0, 3);
   if (owners.length === 0) return expected;
-  return `${expected}; others have such a name: ${owners.map((owner) => `"${owner}/${wanted}"`).join(', ')}`;
+  return `${expected}; other accounts have images with this name: ${owners.map((owner) => `"${owner}/${wanted}"`).join(', ')}`;
 }

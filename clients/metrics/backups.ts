@@ -1,4 +1,4 @@
-/** How much of a zone could be brought back at this moment, and how fast: by its backups and their proofs. */
+/** Metrics on each zone's recovery point and restore time, from its backups and their proofs. */
 import { Gauge, Registry } from 'prom-client';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
@@ -7,22 +7,22 @@ import type { ZoneManifest } from '../../domain/zone/state/manifest.ts';
 import { listBackups } from '../etcd/backups.ts';
 import { listManifests } from '../zones/manifests.ts';
 
-/** Backups are made by the hour, and each look reads the records of all that are kept. */
-const EVERY_MS = 5 * 60_000;
+/** Backups are typically hourly, and each refresh reads the records of all retained backups. */
+const REFRESH_MS = 5 * 60_000;
 
 export class BackupMetrics {
   readonly registry = new Registry();
   readonly #newest = this.#gauge(
     'zonewright_backup_timestamp_seconds',
-    'When the newest backup of a zone was taken; its creation where there is none',
+    "When the zone's newest backup was taken, or when the zone was created if it has no backup",
   );
   readonly #proven = this.#gauge(
     'zonewright_backup_proven_timestamp_seconds',
-    'The same of the newest one that was proven: what was written since then would be lost',
+    "When the zone's newest proven backup was taken, or when the zone was created if it has none; a restore loses later writes",
   );
   readonly #restore = this.#gauge(
     'zonewright_backup_restore_seconds',
-    'How long the last proof took to fetch a backup and to restore it',
+    'How long the last proof took to download and restore a backup',
   );
   readonly #context: ZonewrightContext;
   #readAt = -Infinity;
@@ -32,14 +32,14 @@ export class BackupMetrics {
     this.#context = context;
   }
 
-  /** Zones that are there, as of the last look. */
+  /** The active zones as of the last refresh. */
   get zones(): readonly string[] {
     return this.#zones;
   }
 
   async update(): Promise<void> {
     const now = Date.now();
-    if (now - this.#readAt < EVERY_MS) return;
+    if (now - this.#readAt < REFRESH_MS) return;
     const { bucket } = this.#context.store;
     const found = await withAws(this.#context, async (aws) => {
       // An unreadable manifest fails the collector: skipping the zone would silence its backup alerts.
@@ -55,7 +55,7 @@ export class BackupMetrics {
   }
 
   #show({ zone, createdAt }: ZoneManifest, backups: readonly Backup[]): void {
-    // One of an earlier zone of this name brings nothing back.
+    // Backups of an earlier zone with the same name cannot restore this zone.
     const own = backups.filter(({ claim }) => claim?.zoneCreatedAt === createdAt);
     const takenAt = (backup: Backup | undefined) => Date.parse(backup?.startedAt ?? createdAt) / 1_000;
     const proven = own.find(isProven);

@@ -1,4 +1,4 @@
-/** When the certificates of each zone expire. */
+/** Metrics on the expiry of each zone's certificates. */
 import { Gauge, Registry } from 'prom-client';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
@@ -8,7 +8,7 @@ import { readZoneCertificates } from '../zones/certificates.ts';
 import { listManifests } from '../zones/manifests.ts';
 
 /** Each refresh reads one object per machine. */
-const EVERY_MS = 15 * MINUTE;
+const REFRESH_MS = 15 * MINUTE;
 
 export class CertificateMetrics {
   readonly registry = new Registry();
@@ -20,7 +20,7 @@ export class CertificateMetrics {
   });
   readonly #warning = new Gauge({
     name: 'zonewright_certificate_warning_timestamp_seconds',
-    help: 'When that certificate has a sixth of its lifetime left, or 90 days if that is less',
+    help: 'When the first-expiring certificate of this kind has a sixth of its lifetime left, or 90 days if that is less',
     labelNames: ['zone', 'kind'],
     registers: [this.registry],
   });
@@ -39,7 +39,7 @@ export class CertificateMetrics {
 
   async update(): Promise<void> {
     const now = Date.now();
-    if (now - this.#readAt < EVERY_MS) return;
+    if (now - this.#readAt < REFRESH_MS) return;
     const context = this.#context;
     const manifests = await withAws(context, (aws) => listManifests(aws, context.store.bucket));
     const found = await Promise.all(

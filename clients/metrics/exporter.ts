@@ -1,4 +1,4 @@
-/** What Prometheus is told of an environment: read from Temporal and the zone store when it asks. */
+/** The Prometheus exporter and its task queue metrics. It reads Temporal and the zone store when scraped. */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { Client } from '@temporalio/client';
@@ -19,7 +19,7 @@ export class Exporter {
   readonly #registry = new Registry();
   readonly #success = new Gauge({
     name: 'zonewright_collector_success',
-    help: '0 where what a collector reads did not answer: its other metrics are absent then',
+    help: "1 if the collector read its source, else 0; a failed collector's other metrics are absent",
     labelNames: ['collector'],
     registers: [this.#registry],
   });
@@ -40,7 +40,7 @@ export class Exporter {
     this.#log = log;
   }
 
-  /** All metrics as Prometheus reads them. */
+  /** Returns all metrics in the Prometheus text format. */
   async metrics(): Promise<string> {
     const texts = [
       await this.#collect('backups', this.#backups, () => this.#backups.update()),
@@ -53,7 +53,7 @@ export class Exporter {
     return [await this.#registry.metrics(), ...texts].join('\n');
   }
 
-  /** The answer to a path, and of which type it is; `undefined` where there is none. */
+  /** Returns the content type and body for a URL path, or `undefined` for an unknown path. */
   async answer(path: string): Promise<readonly [type: string, text: string] | undefined> {
     if (path === '/metrics') return [Registry.PROMETHEUS_CONTENT_TYPE, await this.metrics()];
     const [, zone] = /^\/targets\/([\w.-]+)$/.exec(path) ?? [];
@@ -61,7 +61,7 @@ export class Exporter {
     return ['application/json', JSON.stringify(await readTargets(this.#session, zone))];
   }
 
-  /** What is known no longer is not shown as if it still were. */
+  /** Omits the metrics of a failed collector instead of serving stale values. */
   async #collect(collector: string, { registry }: Collector, update: () => Promise<void>): Promise<string> {
     try {
       await update();
@@ -76,18 +76,18 @@ export class Exporter {
 }
 
 /**
- * Answers `GET /metrics` and `/targets/<zone>` until the server is closed.
+ * Serves `GET /metrics` and `/targets/<zone>` until the server is closed.
  *
- * @param address `127.0.0.1:9465`
- * @throws {ClientError} when nobody can listen there
+ * @param address host and port, e.g. `127.0.0.1:9465`
+ * @throws {ClientError} if the server cannot listen on the address
  */
 export async function serveMetrics(exporter: Exporter, address: string): Promise<Server> {
   const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address) ?? [];
   const server = createServer((request, response) => {
     exporter.answer(request.url ?? '').then(
-      (answer) => {
-        if (answer === undefined) response.writeHead(404).end('expected /metrics or /targets/<zone>\n');
-        else response.writeHead(200, { 'content-type': answer[0] }).end(answer[1]);
+      (result) => {
+        if (result === undefined) response.writeHead(404).end('expected /metrics or /targets/<zone>\n');
+        else response.writeHead(200, { 'content-type': result[0] }).end(result[1]);
       },
       (error: unknown) => response.writeHead(500).end(`${String(error)}\n`),
     );
@@ -99,18 +99,17 @@ export async function serveMetrics(exporter: Exporter, address: string): Promise
   } catch (error) {
     throw new ClientError(EXIT.usage, `Cannot serve metrics at "${address}"`, {
       cause: error,
-      expectation: 'an address of this computer with a free port, e.g. 127.0.0.1:9465',
+      expectation: 'a local address with a free port, e.g. 127.0.0.1:9465',
     });
   }
 }
 
-// Whether each queue has a worker, as Prometheus reads it.
-
+/** Reports whether each task queue has a Temporal worker. */
 export class QueueMetrics {
   readonly registry = new Registry();
   readonly #polled = new Gauge({
     name: 'zonewright_task_queue_polled',
-    help: '1 where a worker has asked a task queue for work within the last minute, else 0',
+    help: '1 if a Temporal worker has polled the task queue within the last minute, else 0',
     labelNames: ['queue', 'version'],
     registers: [this.registry],
   });
@@ -120,10 +119,11 @@ export class QueueMetrics {
     this.#client = client;
   }
 
-  /** @param zones that are there */
+  /** @param zones the active zones */
   async update(zones: readonly string[]): Promise<void> {
-    const seen = await lookAtQueues(this.#client, zones);
+    const queues = await lookAtQueues(this.#client, zones);
     this.#polled.reset();
-    for (const { queue, version = '', polled } of seen) this.#polled.set({ queue, version }, polled ? 1 : 0);
+    for (const { queue, version = '', polled } of queues)
+      this.#polled.set({ queue, version }, polled ? 1 : 0);
   }
 }

@@ -1,14 +1,14 @@
-/** Operations as Temporal lists them: those that are open, and how many have ended since the exporter began. */
+/** Metrics on open operations, and on those that have ended since the exporter started. */
 import type { Client } from '@temporalio/client';
 import { Counter, Gauge, Registry } from 'prom-client';
 import { operations } from '../../domain/operations.ts';
 import { OUTCOMES } from '../../domain/operations/states.ts';
 import { listOperations, type OperationSummary } from '../operations/operations.ts';
 
-/** Temporal may list an ending so much later than it happened. */
+/** How late Temporal may list an ended operation. */
 const LATE_MS = 5 * 60_000;
-/** No environment has more at once. */
-const MOST = 10_000;
+/** More operations than any environment has at once. */
+const MAX_OPERATIONS = 10_000;
 
 export class OperationMetrics {
   readonly registry = new Registry();
@@ -21,13 +21,13 @@ export class OperationMetrics {
   });
   readonly #asked = new Gauge({
     name: 'zonewright_operation_question_timestamp_seconds',
-    help: 'When the oldest question was asked that is still open',
+    help: 'When the oldest unanswered question was asked',
     labelNames: ['type', 'zone'],
     registers: this.#registers,
   });
   readonly #waiting = new Gauge({
     name: 'zonewright_operation_wait_timestamp_seconds',
-    help: 'Since when operations wait that wait longest',
+    help: 'When the longest current wait of an operation began',
     labelNames: ['type', 'zone'],
     registers: this.#registers,
   });
@@ -39,22 +39,22 @@ export class OperationMetrics {
   });
   readonly #client: Client;
   readonly #began = Date.now();
-  #lookedAt = this.#began;
-  /** When each ended that was counted and may be listed again. */
+  #polledAt = this.#began;
+  /** End times of the operations that were already counted and may be listed again. */
   readonly #counted = new Map<string, number>();
 
   constructor(client: Client) {
     this.#client = client;
-    // From nothing to one is no increase for Prometheus.
+    // Start each series at 0, because Prometheus does not count a series appearing at 1 as an increase.
     for (const type of Object.keys(operations))
       for (const outcome of OUTCOMES) this.#ended.inc({ type, outcome }, 0);
   }
 
   async update(): Promise<void> {
     const now = Date.now();
-    const since = this.#lookedAt - LATE_MS;
-    const found = await listOperations(this.#client, { since: new Date(since), limit: MOST });
-    this.#lookedAt = now;
+    const since = this.#polledAt - LATE_MS;
+    const found = await listOperations(this.#client, { since: new Date(since), limit: MAX_OPERATIONS });
+    this.#polledAt = now;
     this.#showOpen(found.filter(({ endedAt }) => endedAt === undefined));
     for (const [operation, endedAt] of this.#counted) if (endedAt < since) this.#counted.delete(operation);
     for (const one of found) this.#countEnded(one);
@@ -63,8 +63,10 @@ export class OperationMetrics {
   #showOpen(open: readonly OperationSummary[]): void {
     this.#open.reset();
     for (const { type, zone = '', state } of open) this.#open.inc({ type, zone, state });
-    showEarliest(this.#asked, open, ({ said }) => (said?.question ? [said.question.askedAt] : []));
-    showEarliest(this.#waiting, open, ({ said }) => said?.waits.map((wait) => wait.since) ?? []);
+    showEarliest(this.#asked, open, ({ said: status }) =>
+      status?.question ? [status.question.askedAt] : [],
+    );
+    showEarliest(this.#waiting, open, ({ said: status }) => status?.waits.map((wait) => wait.since) ?? []);
   }
 
   #countEnded({ operation, type, state: outcome, endedAt = '' }: OperationSummary): void {
@@ -75,7 +77,7 @@ export class OperationMetrics {
   }
 }
 
-/** Shows one moment for each type and zone: who is asked too much looks at the oldest first. */
+/** Sets the gauge to the earliest timestamp for each operation type and zone. */
 function showEarliest(
   gauge: Gauge<'type' | 'zone'>,
   open: readonly OperationSummary[],
@@ -85,7 +87,7 @@ function showEarliest(
     momentsOf(one).map((at) => ({ type: one.type, zone: one.zone ?? '', seconds: Date.parse(at) / 1_000 })),
   );
   gauge.reset();
-  // What is set last stays.
+  // Newest first, so that the earliest value is set last and wins.
   for (const { type, zone, seconds } of moments.toSorted((a, b) => b.seconds - a.seconds))
     gauge.set({ type, zone }, seconds);
 }

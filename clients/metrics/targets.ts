@@ -9,19 +9,19 @@ import { readZoneState } from '../services/zone-state.ts';
 import { lookAtDiscovery } from '../zones/inspect.ts';
 
 /**
- * Whom Prometheus is to ask for the metrics of a zone's services at this moment.
+ * Lists the current Prometheus scrape targets of a zone's services.
  *
- * @throws {ClientError} when there is no such zone, or instances are to be followed and nobody in it answers: who has an
- * older answer keeps that
+ * @throws {ClientError} if the zone does not exist, or if per-instance targets are needed and the zone does not
+ * respond. Prometheus then keeps its previous targets.
  */
 export async function readTargets({ client, context }: Session, name: string): Promise<TargetGroup[]> {
-  const ground = await readZoneState(context, name);
-  if (!followsInstances(ground)) return targetsOf(ground, {});
-  const found = await lookAtDiscovery(client, ground.zone);
+  const zoneState = await readZoneState(context, name);
+  if (!followsInstances(zoneState)) return targetsOf(zoneState, {});
+  const found = await lookAtDiscovery(client, zoneState.zone);
   if (found === undefined)
     throw new ClientError(
       EXIT.failed,
-      `Cannot tell which instances serve in ${ground.domain}: nobody in it answers`,
+      `Cannot list the serving instances of ${zoneState.domain}: the zone's Temporal worker is not responding`,
     );
-  return targetsOf(ground, found.services);
+  return targetsOf(zoneState, found.services);
 }

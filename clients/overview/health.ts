@@ -1,4 +1,4 @@
-/** What is wrong with a zone, from what its machines, its cluster and its services say. */
+/** Derives a zone's health from the state of its machines, cluster, services and certificates. */
 import type { ClusterState } from '../../domain/cluster.ts';
 import { expiryProblems, type ZoneCertificates } from '../../domain/pki/expiry.ts';
 import type { MachineView } from '../zones/machines.ts';
@@ -7,9 +7,9 @@ import type { ZoneService } from './services.ts';
 export type ZoneHealth = 'healthy' | 'unhealthy' | 'unknown';
 
 export interface Diagnosed {
-  /** `unknown` where nothing is known to be wrong and somebody did not answer who would know. */
+  /** `unknown` if no problem was found but EC2 or the cluster did not respond. */
   readonly health: ZoneHealth;
-  /** A sentence each. */
+  /** One sentence per problem. */
   readonly problems: readonly string[];
 }
 
@@ -19,7 +19,7 @@ export function diagnose(
   services: readonly ZoneService[],
   certificates?: ZoneCertificates,
 ): Diagnosed {
-  // That the router of a machine which is off is silent says nothing more.
+  // Do not also report the unresponsive router of a machine that is not running.
   const off = machines.filter(isOff).map(({ instanceId }) => `"${instanceId}"`);
   const problems = [
     ...(certificates === undefined ? [] : expiryProblems(certificates, 'expired')),
@@ -29,8 +29,8 @@ export function diagnose(
       ready === null || ready >= count ? [] : `${service}: ${ready} of ${count} instances are ready`,
     ),
   ];
-  const isSeen = cluster !== undefined && machines.every(({ state }) => state !== 'unknown');
-  return { health: problems.length > 0 ? 'unhealthy' : isSeen ? 'healthy' : 'unknown', problems };
+  const isFullyChecked = cluster !== undefined && machines.every(({ state }) => state !== 'unknown');
+  return { health: problems.length > 0 ? 'unhealthy' : isFullyChecked ? 'healthy' : 'unknown', problems };
 }
 
 const isOff = ({ state }: Pick<MachineView, 'state'>): boolean => state !== 'running' && state !== 'unknown';
@@ -41,6 +41,6 @@ function machineProblem(
 ): string | undefined {
   if (isOff({ state })) return `${machine} is ${state}`;
   if (role !== 'worker' || cluster?.nodes === undefined) return undefined;
-  if (kubernetes === null) return `${machine} is no node of the cluster`;
+  if (kubernetes === null) return `${machine} is not a node of the cluster`;
   return kubernetes.unready === undefined ? undefined : `${machine} is not ready: ${kubernetes.unready}`;
 }

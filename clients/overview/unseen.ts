@@ -1,10 +1,10 @@
-/** Looks at several places, of which some may not answer: those are named, and keep nothing else from being shown. */
+/** Queries several sources and records those that do not respond, so that partial results can still be shown. */
 import { ClientError } from '../../connections/errors.ts';
 import { isSilence } from '../../connections/silence.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 
 export interface Unseen {
-  /** `EC2`, `Kubernetes` … */
+  /** The source that did not respond, e.g. `EC2` or `Kubernetes`. */
   readonly what: string;
   readonly because: string;
 }
@@ -12,10 +12,10 @@ export interface Unseen {
 export class Looking {
   readonly unseen: Unseen[] = [];
 
-  /** What is found; `undefined` where nobody answers, which is noted. */
-  async at<T>(what: string, ask: () => Promise<T>): Promise<T | undefined> {
+  /** Runs a query. If the source does not respond, records that and returns `undefined`. */
+  async at<T>(what: string, query: () => Promise<T>): Promise<T | undefined> {
     try {
-      return await ask();
+      return await query();
     } catch (error) {
       if (!(error instanceof ClientError) && !isSilence(error)) throw error;
       this.note(what, reasonOf(error));

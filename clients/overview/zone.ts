@@ -1,4 +1,4 @@
-/** What people ask first of a zone: from its manifest, its store, EC2, and a worker inside it. Changes nothing. */
+/** Builds a zone's overview from its manifest, the zone store, EC2 and its Temporal worker. Read-only. */
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import type { Question } from '../../domain/explain.ts';
@@ -33,62 +33,62 @@ export interface AtWork extends Omit<OperationSummary, 'said'> {
 
 export interface MachinesSeen {
   readonly machines: readonly MachineView[];
-  /** Who did not answer, and why: what they would have said is missing. */
+  /** The sources that did not respond, with the reasons. Their data is missing from the result. */
   readonly unseen: readonly Unseen[];
 }
 
 export interface ZoneOverview extends MachinesSeen, Partial<Diagnosed> {
   readonly versions: { readonly kubernetes: string; readonly etcd?: string };
-  /** The release and capabilities of each machine; absent if AWS does not answer. */
+  /** The release and capabilities of each machine; absent if AWS does not respond. */
   readonly releases?: readonly MachineRelease[];
   /** When its certificates expire; absent unless the zone is active. */
   readonly certificates?: ZoneCertificates;
   readonly addresses: ZoneReach;
-  /** Whether the names of the environment lead to it; absent where the store does not answer. */
+  /** Whether the environment's DNS records point at this zone; absent if the zone store does not respond. */
   readonly promoted?: boolean;
   readonly services: readonly ZoneService[];
-  /** The latest that is complete, and the latest that was proven; null where there is none. */
+  /** The newest complete backup and the newest proven backup; each is null if there is none. */
   readonly backups: { readonly last: BackupMark | null; readonly proven: BackupMark | null };
-  /** By which rules backups are kept; absent where the store does not answer. */
+  /** The backup retention rules; absent if the zone store does not respond. */
   readonly retention?: RetentionRecord;
-  /** Who replaces machines that are off; null where nobody does, absent where Temporal does not answer. */
+  /** The watch that replaces failed machines; null if the zone is not watched, absent if Temporal does not respond. */
   readonly watched?: Watched | null;
-  /** What is at work in the zone, with what it asks. */
+  /** The zone's open operations, each with its pending question. */
   readonly operations: readonly AtWork[];
 }
 
-/** More than this at once says nothing to anybody. */
-const MOST_OPERATIONS = 100;
+/** A longer list would not be useful in an overview. */
+const MAX_OPERATIONS = 100;
 
 export async function lookOver(context: ZonewrightContext, manifest: ZoneManifest): Promise<ZoneOverview> {
-  const looking = new Looking();
+  const reader = new Looking();
   const { zone, state, spec } = manifest;
-  const [{ machines, cluster }, ground, stored, names, watched, operations = [], certificates] =
+  const [{ machines, cluster }, zoneState, stored, names, watched, operations = [], certificates] =
     await Promise.all([
-      lookAtMachines(context, manifest, looking),
-      looking.at('services', () =>
+      lookAtMachines(context, manifest, reader),
+      reader.at('services', () =>
         withAws(context, (aws) => readZoneStateIn(aws, context.store.bucket, manifest)),
       ),
-      looking.at('backups', () => Promise.all([backupsOf(context, zone), retentionOf(context, zone)])),
-      looking.at('names', async () => ({
+      reader.at('backups', () => Promise.all([backupsOf(context, zone), retentionOf(context, zone)])),
+      reader.at('names', async () => ({
         promoted:
           (await withAws(context, (aws) => readEnvironment(aws, context.store.bucket)))?.promoted === zone,
       })),
-      looking.at('its watch', () => withTemporal(({ client }) => readWatch(client, zone))),
-      looking.at('operations', () =>
-        withTemporal(({ client }) => listOperations(client, { zone, limit: MOST_OPERATIONS })),
+      reader.at('its watch', () => withTemporal(({ client }) => readWatch(client, zone))),
+      reader.at('operations', () =>
+        withTemporal(({ client }) => listOperations(client, { zone, limit: MAX_OPERATIONS })),
       ),
       state === 'active' ? readZoneCertificates(context, manifest) : undefined,
     ]);
-  // What an operation brings or takes at this moment need not be whole; the operation says what is wrong with it.
+  // Ignore machines that an operation is adding or removing. That operation reports their problems.
   const settled = machines.filter(
     ({ machine }) =>
       !operations.some(({ type, id }) => type.startsWith('Node') && id.endsWith(`-${machine}`)),
   );
-  const releases = looking.unseen.some(({ what }) => what === 'EC2')
+  const releases = reader.unseen.some(({ what }) => what === 'EC2')
     ? undefined
-    : await lookAtReleases(context, manifest, looking);
-  const services = ground === undefined ? [] : servicesOf(ground, cluster?.nodes);
+    : await lookAtReleases(context, manifest, reader);
+  const services = zoneState === undefined ? [] : servicesOf(zoneState, cluster?.nodes);
   const [backups, retention] = stored ?? [];
   return {
     ...(state === 'active' ? diagnose(settled, cluster, services, certificates) : {}),
@@ -105,39 +105,39 @@ export async function lookOver(context: ZonewrightContext, manifest: ZoneManifes
     },
     ...(retention === undefined ? {} : { retention }),
     ...(watched === undefined ? {} : { watched }),
-    operations: operations.map(atWork),
-    unseen: looking.unseen,
+    operations: operations.map(toOpenOperation),
+    unseen: reader.unseen,
   };
 }
 
 export const lookAtReleases = (
   context: ZonewrightContext,
   manifest: ZoneManifest,
-  looking: Looking,
+  reader: Looking,
 ): Promise<MachineRelease[] | undefined> =>
-  looking.at('releases', () => withAws(context, (aws) => machineReleases(aws, manifest)));
+  reader.at('releases', () => withAws(context, (aws) => machineReleases(aws, manifest)));
 
-/** Machines as EC2 has them, and their nodes as Kubernetes has them. */
+/** Reads the machines' state from EC2, and their nodes' status from Kubernetes. */
 export async function lookAtMachines(
   context: ZonewrightContext,
   manifest: ZoneManifest,
-  looking: Looking,
+  reader: Looking,
 ): Promise<{ readonly machines: readonly MachineView[]; readonly cluster: ClusterState | undefined }> {
   const listed = machinesOf(manifest);
   const [states, cluster] = await Promise.all([
-    looking.at('EC2', () => withAws(context, (aws) => machineStates(aws, listed))),
-    // In one that is being made or destroyed nobody could answer.
+    reader.at('EC2', () => withAws(context, (aws) => machineStates(aws, listed))),
+    // A zone that is being created or destroyed may have no Temporal worker to respond.
     manifest.state === 'active'
-      ? looking.at('Kubernetes', () => withTemporal(({ client }) => lookAtZone(client, manifest.zone)))
+      ? reader.at('Kubernetes', () => withTemporal(({ client }) => lookAtZone(client, manifest.zone)))
       : undefined,
   ]);
-  if (cluster?.nodesUnseen !== undefined) looking.note('Kubernetes', cluster.nodesUnseen);
+  if (cluster?.nodesUnseen !== undefined) reader.note('Kubernetes', cluster.nodesUnseen);
   return { machines: withNodes(states ?? unseenMachines(listed), cluster?.nodes), cluster };
 }
 
-const atWork = ({ said, ...operation }: OperationSummary): AtWork => ({
+const toOpenOperation = ({ said: status, ...operation }: OperationSummary): AtWork => ({
   ...operation,
-  ...(said?.question === undefined ? {} : { question: said.question }),
+  ...(status?.question === undefined ? {} : { question: status.question }),
 });
 
 const markOf = (found: Backup | undefined): BackupMark | null =>

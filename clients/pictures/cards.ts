@@ -1,4 +1,4 @@
-/** Cards that stand below each other: a title, how it is, a line about it, and chips that flow. */
+/** SVG cards that are stacked vertically. Each has a title, a status, a subtitle and wrapping chips. */
 import { fitting, INK, PAPER, QUIET, text, widthOf } from './svg.ts';
 
 export const TONES = { good: '#0f7b3f', doubtful: '#9a5b00', bad: '#b42318', quiet: QUIET } as const;
@@ -26,11 +26,11 @@ export interface Placed {
 
 const PADDING = 10;
 const HEAD = 40;
-/** From one line of chips to the next. */
+/** Line height of the chips. */
 const LINE = 23;
 const GAP = 8;
-/** More of them say nothing in a picture. */
-const MOST_CHIPS = 24;
+/** Further chips are summarized as "N more". */
+const MAX_CHIPS = 24;
 
 interface PlacedChip extends Chip {
   readonly x: number;
@@ -38,22 +38,22 @@ interface PlacedChip extends Chip {
   readonly width: number;
 }
 
-/** Sets chips as a text is set, in a room of this width. */
-function flow(chips: readonly Chip[], room: number): PlacedChip[] {
-  const left = chips.length - MOST_CHIPS;
-  const shown = left > 0 ? [...chips.slice(0, MOST_CHIPS), { words: `${left} more` }] : chips;
+/** Lays out chips left to right, wrapping at the given width. */
+function flow(chips: readonly Chip[], available: number): PlacedChip[] {
+  const left = chips.length - MAX_CHIPS;
+  const shown = left > 0 ? [...chips.slice(0, MAX_CHIPS), { words: `${left} more` }] : chips;
   let [x, y] = [0, 0];
   return shown.map((chip) => {
-    const words = fitting(chip.words, 11, room - 14);
+    const words = fitting(chip.words, 11, available - 14);
     const width = widthOf(words, 11) + 14;
-    if (x > 0 && x + width > room) [x, y] = [0, y + LINE];
+    if (x > 0 && x + width > available) [x, y] = [0, y + LINE];
     const placed = { ...chip, words, x, y, width };
     x += width + 5;
     return placed;
   });
 }
 
-/** Places cards below each other. */
+/** Stacks cards vertically. */
 export function stack(cards: readonly Card[], x: number, top: number, width: number): Placed[] {
   let y = top;
   return cards.map((card) => {
@@ -67,15 +67,15 @@ export function stack(cards: readonly Card[], x: number, top: number, width: num
 
 export function drawCard({ card, x, y, width, height }: Placed): string {
   const { title, about, is, chips } = card;
-  const room = width - 2 * PADDING;
-  const state = is === undefined ? '' : fitting(is.words, 11, room / 2);
-  const name = fitting(title, 13, room - widthOf(state, 11) - PADDING);
+  const available = width - 2 * PADDING;
+  const state = is === undefined ? '' : fitting(is.words, 11, available / 2);
+  const name = fitting(title, 13, available - widthOf(state, 11) - PADDING);
   return [
     `<rect x="${x}" y="${y}" width="${width}" height="${height}" rx="8" fill="${PAPER}" stroke="${INK}" stroke-opacity=".25"/>`,
     text(x + PADDING, y + 18, 13, INK, name, ' font-weight="bold"'),
     text(x + width - PADDING, y + 18, 11, TONES[is?.tone ?? 'quiet'], state, ' text-anchor="end"'),
-    text(x + PADDING, y + 34, 11, QUIET, fitting(about, 11, room)),
-    ...flow(chips, room).map((chip) => drawChip(chip, x + PADDING, y + HEAD + 2)),
+    text(x + PADDING, y + 34, 11, QUIET, fitting(about, 11, available)),
+    ...flow(chips, available).map((chip) => drawChip(chip, x + PADDING, y + HEAD + 2)),
   ].join('\n');
 }
 

@@ -1,9 +1,9 @@
 import { escaped } from './svg.ts';
 
 /**
- * A page that holds all that it shows, to open or to send.
+ * Renders a self-contained HTML page.
  *
- * @param refreshSeconds after which a browser asks for it anew
+ * @param refreshSeconds interval at which the browser reloads the page
  */
 export const pageOf = (title: string, body: string, refreshSeconds?: number): string => `<!doctype html>
 <html lang="en">

@@ -1,32 +1,32 @@
-/** A plan as a picture: the zone as it will be, and what becomes of each machine. */
+/** Draws a plan: the resulting zone, and what happens to each machine. */
 import type { MachinePlan } from '../../domain/zone/layout/layout.ts';
 import { natLetters } from '../../domain/zone/steps/network-steps.ts';
 import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { Card, Chip } from './cards.ts';
 import { drawLayout } from './zone.ts';
 
-const FATES = {
+const CHANGE_CHIPS = {
   created: { words: '+ created', tone: 'good' },
   replaced: { words: '± replaced', tone: 'doubtful' },
   labelled: { words: '~ labelled', tone: 'doubtful' },
   deleted: { words: '− deleted', tone: 'bad' },
-  stays: { words: 'stays', tone: 'quiet' },
+  stays: { words: 'unchanged', tone: 'quiet' },
 } as const satisfies Record<string, Chip>;
 
 export type Fate = readonly [
   Pick<MachinePlan, 'name' | 'subnet' | 'privateIp' | 'instanceType'>,
-  keyof typeof FATES,
+  keyof typeof CHANGE_CHIPS,
 ];
 
-export function drawPlan(spec: ZoneSpec, fates: readonly Fate[]): string {
+export function drawPlan(spec: ZoneSpec, changes: readonly Fate[]): string {
   const [domain, nats] = [zoneDomain(spec), natLetters({ spec })];
   const cards = new Map<string, Card[]>();
   const add = (subnet: string, card: Card) => cards.set(subnet, [...(cards.get(subnet) ?? []), card]);
-  for (const [{ name, subnet, privateIp, instanceType }, fate] of fates)
-    add(subnet, { title: name, about: `${privateIp}  ${instanceType}`, is: FATES[fate], chips: [] });
+  for (const [{ name, subnet, privateIp, instanceType }, change] of changes)
+    add(subnet, { title: name, about: `${privateIp}  ${instanceType}`, is: CHANGE_CHIPS[change], chips: [] });
   for (const letter of nats)
     add(`public-${letter}`, { title: `NAT gateway ${letter}`, about: '', chips: [] });
-  const by = spec.border.loadBalancer ? ', by a load balancer' : '';
+  const by = spec.border.loadBalancer ? ', through a load balancer' : '';
   return drawLayout({
     domain,
     spec,

@@ -1,4 +1,4 @@
-/** Shapes of which pictures are drawn. Each picture lies on a sheet of its own, so it is read on dark pages as on light ones. */
+/** SVG primitives. Each drawing has its own background, so it is readable on both dark and light pages. */
 import { printableLines } from '../../domain/text/printable.ts';
 import { cellText, columnsOf, cutToColumns } from '../terminal/columns.ts';
 
@@ -12,7 +12,7 @@ export interface Size {
   readonly height: number;
 }
 
-/** @param about what a reader hears who does not see it */
+/** @param about the accessible label for screen readers */
 export const sheet = ({ width, height }: Size, about: string, shapes: readonly string[]): string =>
   [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" ${FONT} role="img" aria-label="${escaped(about)}">`,
@@ -23,26 +23,26 @@ export const sheet = ({ width, height }: Size, about: string, shapes: readonly s
   ].join('\n');
 
 const ENTITIES: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
-/** XML has no way to write these, nor most control characters. */
+/** XML cannot represent these characters, nor most control characters. */
 const NOT_IN_XML = /[\p{Cs}\ufffe\uffff]/gu;
 
-/** Text for an element or a quoted attribute of SVG and HTML. */
+/** Escapes text for an element or a quoted attribute of SVG and HTML. */
 export const escaped = (words: string): string =>
   printableLines(words)
     .replace(NOT_IN_XML, '\ufffd')
     .replace(/[&<>"]/g, (one) => ENTITIES[one] ?? one);
 
-/** @param more further attributes, with a space before them */
+/** @param more additional attributes, with a leading space */
 export const text = (x: number, y: number, size: number, color: string, words: string, more = ''): string =>
   `<text x="${x}" y="${y}" font-size="${size}" fill="${color}"${more}>${escaped(words)}</text>`;
 
 export const arrow = (path: string, more = ''): string =>
   `<path d="${path}" stroke="${QUIET}" stroke-width="1.6"${more} marker-end="url(#tip)"/>`;
 
-/** How wide words are at most: no font that people have in the place of these is wider than DejaVu Sans. */
+/** An upper bound of the text's width. It assumes DejaVu Sans, the widest likely fallback font. */
 export const widthOf = (words: string, size: number): number =>
   Math.ceil(columnsOf(cellText(words)) * size * 0.64);
 
-/** The words, cut where they are wider than the room that they have. */
-export const fitting = (words: string, size: number, room: number): string =>
-  cutToColumns(cellText(words), Math.max(1, Math.floor(room / (size * 0.64))));
+/** Truncates text to fit the given width. */
+export const fitting = (words: string, size: number, maxWidth: number): string =>
+  cutToColumns(cellText(words), Math.max(1, Math.floor(maxWidth / (size * 0.64))));

@@ -1,4 +1,4 @@
-/** An operation as a picture: when each step ran, what it waits for, and who decided what. */
+/** Draws an operation's timeline: its steps, decisions, waits, retries and open question. */
 import { duration } from '../../domain/durations.ts';
 import { pausedBy, type Decision, type Explanation, type StepView } from '../../domain/explain.ts';
 import { moment } from '../../domain/text/time.ts';
@@ -8,16 +8,16 @@ import type { Documents } from '../terminal/documents.ts';
 import { escaped, fitting, INK, PAPER, QUIET, sheet, text, widthOf } from './svg.ts';
 
 const MARGIN = 20;
-/** Left of the bars, their room, and right of them. */
-const [WORDS, BARS, SAYS] = [500, 520, 180];
-const LEFT = MARGIN + WORDS;
-const WIDTH = LEFT + BARS + SAYS + MARGIN;
+/** Column widths: labels, bars and durations. */
+const [LABEL_WIDTH, BAR_WIDTH, STATUS_WIDTH] = [500, 520, 180];
+const LEFT = MARGIN + LABEL_WIDTH;
+const WIDTH = LEFT + BAR_WIDTH + STATUS_WIDTH + MARGIN;
 const TOP = 86;
 const [ROW, INDENT] = [22, 14];
 
 const COLORS: Readonly<Record<RowKind, string>> = {
   done: '#3f9d6b',
-  'at work': '#3b7ddd',
+  running: '#3b7ddd',
   waits: '#e0a100',
   failed: '#c9372c',
   undone: '#94a3b8',
@@ -40,17 +40,17 @@ export function drawTimeline(shown: ShownOperation, now: number): string {
   const from = Date.parse(operation.startedAt);
   const to = Math.max(from + 1_000, Date.parse(operation.endedAt ?? new Date(now).toISOString()));
   const at = (ms: number): number =>
-    LEFT + Math.round((BARS * (Math.min(to, Math.max(from, ms)) - from)) / (to - from));
+    LEFT + Math.round((BAR_WIDTH * (Math.min(to, Math.max(from, ms)) - from)) / (to - from));
   return sheet({ width: WIDTH, height: bottom + MARGIN }, `Timeline of ${operation.operation}`, [
     ...drawHead(shown),
     ...ticks(from, to).map((ms) => drawTick(at(ms), ms, to - from, bottom)),
-    ...lines.flatMap(({ kind, from = 0 }) => (kind === 'decided' ? drawMoment(at(from), bottom) : [])),
+    ...lines.flatMap(({ kind, from = 0 }) => (kind === 'decided' ? drawDecisionLine(at(from), bottom) : [])),
     ...lines.map((line) => drawLine(line, at)),
   ]);
 }
 
 function drawHead({ operation }: ShownOperation): string[] {
-  const { operation: name, type, state, actor = 'somebody', zone, startedAt } = operation;
+  const { operation: name, type, state, actor = 'an unknown user', zone, startedAt } = operation;
   const started = `started ${startedAt.slice(0, 16).replace('T', ' ')} UTC by ${actor}`;
   const about = [type, zone, state, started].filter((one) => one !== undefined);
   const title = fitting(name, 16, WIDTH / 2);
@@ -61,30 +61,30 @@ function drawHead({ operation }: ShownOperation): string[] {
   ];
 }
 
-function drawLine({ kind, words, from, to, says, note, y }: Line, at: (ms: number) => number): string {
+function drawLine({ kind, words, from, to, status, note, y }: Line, at: (ms: number) => number): string {
   const x = at(from ?? 0);
-  const bar = `<rect x="${x}" y="${y + 4}" width="${Math.max(3, at(to ?? 0) - x)}" height="13" rx="3" fill="${COLORS[kind]}"><title>${escaped(`${words}: ${says}`)}</title></rect>`;
+  const bar = `<rect x="${x}" y="${y + 4}" width="${Math.max(3, at(to ?? 0) - x)}" height="13" rx="3" fill="${COLORS[kind]}"><title>${escaped(`${words}: ${status}`)}</title></rect>`;
   const color = kind === 'failed' ? COLORS.failed : QUIET;
   const room = WIDTH - 2 * MARGIN - INDENT;
   return [
-    text(MARGIN, y + 15, 12, INK, fitting(words, 12, WORDS - 12)),
+    text(MARGIN, y + 15, 12, INK, fitting(words, 12, LABEL_WIDTH - 12)),
     ...(from === undefined ? [] : [bar]),
-    text(LEFT + BARS + 10, y + 15, 11, QUIET, fitting(says, 11, SAYS - 10)),
+    text(LEFT + BAR_WIDTH + 10, y + 15, 11, QUIET, fitting(status, 11, STATUS_WIDTH - 10)),
     ...(note === undefined ? [] : [text(MARGIN + INDENT, y + 31, 11, color, fitting(note, 11, room), HALO)]),
   ].join('\n');
 }
 
-/** Lines of moments end where words are. */
+/** A background-coloured outline that keeps text readable where it crosses vertical lines. */
 const HALO = ` stroke="${PAPER}" stroke-width="4" paint-order="stroke"`;
 
-/** Through all rows: what was decided tells on the steps that follow. */
-const drawMoment = (x: number, bottom: number): string =>
+/** Marks a decision with a line through all rows, because it affects the steps that follow. */
+const drawDecisionLine = (x: number, bottom: number): string =>
   `<path d="M${x} ${TOP - 6}V${bottom}" stroke="${INK}" stroke-dasharray="4 3"/>`;
 
 const SECOND = 1_000;
 const STEPS = [1, 2, 5, 10, 30, 60, 120, 300, 600, 1_800, 3_600, 7_200, 21_600, 43_200, 86_400];
 
-/** Whole moments, at most eight of them. */
+/** Returns at most eight tick times, at round values. */
 function ticks(from: number, to: number): number[] {
   const fits = (seconds: number): boolean => (to - from) / (seconds * SECOND) <= 7;
   const days = Math.ceil((to - from) / (7 * 86_400 * SECOND));
@@ -102,28 +102,28 @@ function drawTick(x: number, ms: number, span: number, bottom: number): string {
   );
 }
 
-// What a timeline shows of an operation, a row for each: its steps, who decided what, and what it waits for, tries again or asks.
+// Converts an operation to timeline rows.
 
 export type ShownOperation = Documents['operation/1'];
 
-/** As people tell them apart, each with a colour of its own. */
-export type RowKind = 'done' | 'at work' | 'waits' | 'failed' | 'undone' | 'decided';
+/** Determines the colour of a row's bar. */
+export type RowKind = 'done' | 'running' | 'waits' | 'failed' | 'undone' | 'decided';
 
 export interface Row {
   readonly kind: RowKind;
   readonly words: string;
-  /** Milliseconds since the epoch; absent for what has not begun. */
+  /** Milliseconds since the epoch; absent for a step that has not started. */
   readonly from?: number;
   readonly to?: number;
-  /** How long it took, or how it stands. */
-  readonly says: string;
-  /** Why it failed, or what was decided. */
+  /** The duration or state, shown to the right of the bar. */
+  readonly status: string;
+  /** The error, or the reason for a decision. */
   readonly note?: string;
 }
 
 const KINDS: Readonly<Record<StepView['state'], RowKind>> = {
   waiting: 'waits',
-  running: 'at work',
+  running: 'running',
   done: 'done',
   failed: 'failed',
   left: 'failed',
@@ -131,7 +131,7 @@ const KINDS: Readonly<Record<StepView['state'], RowKind>> = {
   undone: 'undone',
 };
 
-/** @param now until when that lasts which has not ended, milliseconds since the epoch */
+/** @param now end time for steps that are still running, in milliseconds since the epoch */
 function rowsOf({ steps, explanation, decisions, record }: ShownOperation, now: number): Row[] {
   const decided = decisions ?? explanation?.decisions ?? record?.decisions ?? [];
   return [
@@ -143,7 +143,7 @@ function rowsOf({ steps, explanation, decisions, record }: ShownOperation, now: 
 
 function decisionRow({ question, choice, reason, at, ...by }: Decision): Row {
   const [from, to] = [Date.parse(at), Date.parse(at)];
-  const row = { kind: 'decided', from, to, says: `${moment(at)} UTC` } as const;
+  const row = { kind: 'decided', from, to, status: `${moment(at)} UTC` } as const;
   const because = reason === '' ? {} : { note: `${reason} (${question})` };
   return { ...row, words: `${personName(by)} decided: ${choice}`, ...because };
 }
@@ -151,24 +151,24 @@ function decisionRow({ question, choice, reason, at, ...by }: Decision): Row {
 function stepRow({ state, summary, startedAt, endedAt, error }: StepView, now: number): Row {
   const because = error === undefined ? {} : { note: error.split('\n')[0] ?? '' };
   const about = { kind: KINDS[state], words: summary, ...because };
-  if (startedAt === undefined) return { ...about, says: state };
+  if (startedAt === undefined) return { ...about, status: state };
   const [from, to] = [Date.parse(startedAt), endedAt === undefined ? now : Date.parse(endedAt)];
   const took = duration(Math.max(0, to - from));
-  return { ...about, from, to, says: state === 'done' || state === 'running' ? took : `${state}, ${took}` };
+  return { ...about, from, to, status: state === 'done' || state === 'running' ? took : `${state}, ${took}` };
 }
 
-/** What only an open operation has; it lasts until now. */
+/** Rows that only an open operation has: waits, retries, a question and a pause. Each extends to `now`. */
 function openRows({ waits, retries = [], question, paused }: Explanation, now: number): Row[] {
   const since = (kind: RowKind, words: string, at: string, error?: string): Row => ({
     kind,
     words,
     from: Date.parse(at),
     to: now,
-    says: duration(Math.max(0, now - Date.parse(at))),
+    status: duration(Math.max(0, now - Date.parse(at))),
     ...(error === undefined ? {} : { note: error.split('\n')[0] ?? '' }),
   });
   return [
-    ...waits.map(({ what, since: at }) => since('waits', `waits for ${what}`, at)),
+    ...waits.map(({ what, since: at }) => since('waits', `waiting for ${what}`, at)),
     ...retries
       .filter(isFailing)
       .flatMap(({ activity, attempt, error, since: at }) =>

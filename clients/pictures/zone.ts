@@ -1,4 +1,4 @@
-/** A zone as a picture: availability zones, subnets, machines with what runs on them, and the ways in and out. */
+/** Draws a zone: availability zones, subnets, machines with their services, and inbound and outbound traffic. */
 import {
   LETTERS,
   slotAddress,
@@ -19,11 +19,11 @@ const MARGIN = 20;
 const COLUMN = 410;
 const GAP = 16;
 const WIDTH = 2 * MARGIN + LETTERS.length * (COLUMN + GAP) - GAP;
-/** Where the world ends, where availability zones begin, and their public subnets. */
-const [WORLD, TOP, PUBLIC] = [98, 128, 158];
-/** Above private subnets, for the ways out. */
+/** Y coordinates: bottom of the internet banner, top of the availability zones, top of the public subnets. */
+const [INTERNET_BOTTOM, TOP, PUBLIC] = [98, 128, 158];
+/** Gap above the private subnets, for the outbound arrows. */
 const BETWEEN = 36;
-/** Above the cards of a subnet, and beside them for the way out of a gateway. */
+/** Space above a subnet's cards for its label, and beside them for a NAT gateway's arrow. */
 const [LABEL, BESIDE] = [28, 28];
 
 interface Subnet extends Pick<SubnetPlan, 'name' | 'cidr'> {
@@ -33,12 +33,12 @@ interface Subnet extends Pick<SubnetPlan, 'name' | 'cidr'> {
   readonly cards: readonly Placed[];
 }
 
-interface Drawn extends Pick<ZoneManifest, 'domain' | 'spec'> {
-  /** By subnet; a NAT gateway is the last of its own. */
+interface ZoneDrawing extends Pick<ZoneManifest, 'domain' | 'spec'> {
+  /** Cards by subnet. A NAT gateway is the last card of its subnet. */
   readonly cards: ReadonlyMap<string, readonly Card[]>;
   readonly nats: readonly Letter[];
   readonly is: Chip;
-  /** Where the world finds it. */
+  /** The zone's public address. */
   readonly reached: string;
 }
 
@@ -60,25 +60,25 @@ export function drawZone(
   });
 }
 
-export function drawLayout(drawn: Drawn): string {
-  const { domain, spec, cards } = drawn;
+export function drawLayout(drawing: ZoneDrawing): string {
+  const { domain, spec, cards } = drawing;
   const addresses = addressesOf(spec);
   const tier = (name: string): SubnetPlan[] => addresses.subnets.filter((one) => one.name.startsWith(name));
-  const open = placeRow(tier('public'), cards, PUBLIC);
-  const closed = placeRow(tier('private'), cards, bottomOf(open) + BETWEEN);
-  const bottom = bottomOf(closed) + 10;
+  const publicRow = placeRow(tier('public'), cards, PUBLIC);
+  const privateRow = placeRow(tier('private'), cards, bottomOf(publicRow) + BETWEEN);
+  const bottom = bottomOf(privateRow) + 10;
   return sheet({ width: WIDTH, height: bottom + MARGIN }, `Zone ${domain}`, [
-    ...drawHead(drawn),
+    ...drawHead(drawing),
     ...spec.availabilityZones.map((name, at) => drawColumn(name, columnAt(at), bottom)),
-    ...[...open, ...closed].map(drawSubnet),
-    ...drawWays(waysOf(drawn, open, closed), WORLD),
+    ...[...publicRow, ...privateRow].map(drawSubnet),
+    ...drawTraffic(trafficOf(drawing, publicRow, privateRow), INTERNET_BOTTOM),
   ]);
 }
 
 const columnAt = (at: number): number => MARGIN + at * (COLUMN + GAP);
 const bottomOf = (row: readonly Subnet[]): number => Math.max(...row.map(({ y, height }) => y + height));
 
-/** Subnets beside each other, as high as the fullest. */
+/** Places subnets side by side, all as tall as the tallest. */
 function placeRow(
   subnets: readonly SubnetPlan[],
   cards: ReadonlyMap<string, readonly Card[]>,
@@ -94,12 +94,12 @@ function placeRow(
   return placed.map((one) => ({ ...one, height }));
 }
 
-function drawHead({ domain, is: { words: is, tone = 'quiet' }, reached }: Drawn): string[] {
+function drawHead({ domain, is: { words: is, tone = 'quiet' }, reached }: ZoneDrawing): string[] {
   return [
     text(MARGIN, 36, 18, INK, domain, ' font-weight="bold"'),
     text(WIDTH - MARGIN, 36, 14, TONES[tone], is, ' text-anchor="end"'),
-    `<rect x="${MARGIN}" y="52" width="${WIDTH - 2 * MARGIN}" height="${WORLD - 52}" rx="10" fill="#fef3c7"/>`,
-    text(MARGIN + 20, 80, 13, INK, fitting(`The world finds it at ${reached}`, 13, WIDTH - 4 * MARGIN)),
+    `<rect x="${MARGIN}" y="52" width="${WIDTH - 2 * MARGIN}" height="${INTERNET_BOTTOM - 52}" rx="10" fill="#fef3c7"/>`,
+    text(MARGIN + 20, 80, 13, INK, fitting(`Public address ${reached}`, 13, WIDTH - 4 * MARGIN)),
   ];
 }
 
@@ -114,22 +114,25 @@ const drawSubnet = ({ name, cidr, x, y, height, cards }: Subnet): string =>
     ...cards.map(drawCard),
   ].join('\n');
 
-function waysOf({ spec, nats }: Drawn, open: readonly Subnet[], closed: readonly Subnet[]): Ways {
-  const cards = open.flatMap((subnet) => subnet.cards);
+function trafficOf(
+  { spec, nats }: ZoneDrawing,
+  publicRow: readonly Subnet[],
+  privateRow: readonly Subnet[],
+): Ways {
+  const cards = publicRow.flatMap((subnet) => subnet.cards);
   const gateways = LETTERS.flatMap((letter, at) => {
-    const last = nats.includes(letter) ? open[at]?.cards.at(-1) : undefined;
+    const last = nats.includes(letter) ? publicRow[at]?.cards.at(-1) : undefined;
     return last === undefined ? [] : [[letter, last] as const];
   });
   return {
     borders: cards.filter(({ card }) => card.title.startsWith('border-')),
     ports: `TCP ${spec.border.publicPorts.join(', ')}`,
     gateways: Object.fromEntries(gateways) as Partial<Record<Letter, Placed>>,
-    leaving: closed.map(({ x, y }, at) => ({ x: x + 70, y, by: gatewayFor(LETTERS[at] ?? 'a', nats) })),
+    leaving: privateRow.map(({ x, y }, at) => ({ x: x + 70, y, by: gatewayFor(LETTERS[at] ?? 'a', nats) })),
   };
 }
 
-// What stands in each subnet of a zone: its machines with what runs on them, and gateways to the world.
-
+/** Builds each subnet's cards: its machines with their services, and its NAT gateway. */
 function cardsIn(addresses: ZoneAddresses, overview: ZoneOverview): Map<SubnetName, Card[]> {
   const cards = new Map<SubnetName, Card[]>();
   const add = (subnet: SubnetName, card: Card) => cards.set(subnet, [...(cards.get(subnet) ?? []), card]);
@@ -140,10 +143,10 @@ function cardsIn(addresses: ZoneAddresses, overview: ZoneOverview): Map<SubnetNa
     const about = [machine.address ?? privateIp, machine.instanceId, machine.instanceType]
       .filter(Boolean)
       .join('  ');
-    const chips = named.role === 'border' ? routesIn(overview) : carried(machine);
+    const chips = named.role === 'border' ? routesIn(overview) : instanceChips(machine);
     add(subnet, { title: machine.machine, about, is: stateOf(machine), chips });
   }
-  // Below the machines: the ways of the private subnets end there.
+  // NAT gateways go below the machines, where the arrows from the private subnets end.
   for (const letter of LETTERS) {
     const address = overview.addresses.leavesBy[letter];
     if (address !== undefined)
@@ -159,7 +162,7 @@ function stateOf({ state, kubernetes }: MachineView): Chip {
   return kubernetes.cordoned ? { words: 'cordoned', tone: 'doubtful' } : { words: 'ready', tone: 'good' };
 }
 
-const carried = ({ kubernetes }: MachineView): Chip[] =>
+const instanceChips = ({ kubernetes }: MachineView): Chip[] =>
   (kubernetes?.instances ?? []).map(({ instance, ready }) =>
     ready ? { words: instance } : { words: `${instance} is not ready`, tone: 'bad' },
   );
@@ -174,22 +177,21 @@ const routesIn = ({ services, addresses }: ZoneOverview): Chip[] =>
     }),
   );
 
-// The ways between the world and the machines of a zone: in by its borders, out by its NAT gateways.
-
+/** Traffic between the internet and a zone: inbound through its borders, outbound through its NAT gateways. */
 export interface Ways {
   readonly borders: readonly Placed[];
-  /** What they let in: `TCP 80, 443`. */
+  /** Label of the inbound ports, e.g. `TCP 80, 443`. */
   readonly ports: string;
   readonly gateways: Readonly<Partial<Record<Letter, Placed>>>;
-  /** Private subnets, and the gateway of each. */
+  /** Each private subnet's position and NAT gateway. */
   readonly leaving: readonly { readonly x: number; readonly y: number; readonly by: Letter }[];
 }
 
-/** Between arrow and label. */
+/** Gap between an arrow and its label. */
 const APART = 8;
 
-/** @param world where it ends */
-const drawWays = ({ borders, ports, gateways, leaving }: Ways, world: number): string[] => [
+/** @param world y coordinate of the bottom of the internet banner */
+const drawTraffic = ({ borders, ports, gateways, leaving }: Ways, world: number): string[] => [
   ...borders.map(({ x, y, width }) => {
     const at = x + width - 60;
     return arrow(`M${at} ${world}V${y - 2}`, ' fill="none"') + label(at, world, ports);

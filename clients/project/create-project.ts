@@ -1,4 +1,4 @@
-/** Writes a new project: a zone file, a services file and, for AWS, a context. It writes all of them or none, and overwrites nothing. */
+/** Writes a new project: a zone file, a services file and, for AWS, a context. Writes all or none; never overwrites. */
 import { lstatSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { contextPath, loadContext } from '../../connections/contexts.ts';
@@ -6,7 +6,8 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
-import { zoneDomain, zoneName, zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
+import { zoneDomain, zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import {
   CONTEXT_OPTIONS,
   flagOf,
@@ -99,7 +100,7 @@ function createProject(
   };
 }
 
-/** An existing context serves a second project if it describes the same environment and contradicts no option. */
+/** An existing context is reused if it describes the same environment and conflicts with no option. */
 function checkReusable(path: string, settings: ProjectSettings, options: ProjectOptions): void {
   const { aws, environment, store, temporal, zoneProxy } = loadContext(settings.name);
   const existing = {

@@ -1,4 +1,4 @@
-/** The settings of a new project: the user's options, completed with defaults and checked by the rules of the files they go into. */
+/** The settings of a new project: the user's options plus defaults, validated with the schemas of the target files. */
 import { z } from 'zod';
 import { SANDBOX } from '../../connections/contexts.ts';
 import { contextSchema } from '../../domain/context.ts';
@@ -76,11 +76,11 @@ const RULES = {
 
 export const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
 
-/** `zoneProxy` is `--zone-proxy`. */
+/** Converts an option name to its flag, e.g. `zoneProxy` to `--zone-proxy`. */
 export const flagOf = (option: string): string =>
   `--${option.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 
-/** What is wrong with the options that are given, each named by its flag. */
+/** Validates the given options. Each issue is named by its flag. */
 export function optionIssues(options: Partial<ProjectOptions>): InputIssue[] {
   return Object.entries(RULES).flatMap(([option, rule]) => {
     const value = options[option as keyof ProjectOptions];

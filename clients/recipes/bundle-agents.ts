@@ -19,33 +19,33 @@ import { bundlePrograms, PROTOCOL } from './bundle-programs.ts';
 
 const BUNDLERS = ['clients/recipes/bundle-agents.ts', 'clients/recipes/bundle-programs.ts'];
 
-/** Programs that run on machines: name of the program and the module it begins in. */
+/** Maps each agent program's name to its entry module. */
 export const programsOf = (agents: Agents): Readonly<Record<string, string>> =>
   Object.fromEntries(
     Object.entries(agents).flatMap(([name, { program }]) => (program === undefined ? [] : [[name, program]])),
   );
 
-/** Started by others than systemd, and so no agents. */
-const ASKED = { 'ecr-credentials': 'agents/ecr-credentials.ts' };
+/** Programs that systemd does not start, and which therefore are not agents. */
+const ON_DEMAND_PROGRAMS = { 'ecr-credentials': 'agents/ecr-credentials.ts' };
 
 const TARGETS = { x86_64: 'x86_64-unknown-linux-gnu', arm64: 'aarch64-unknown-linux-gnu' } as const;
 
 export interface BundleOptions {
-  /** Folder of caches; the bundle is kept there under the hash of its sources. */
+  /** Cache folder. The bundle is stored in it under the hash of its sources. */
   readonly cache?: string;
   readonly architecture?: keyof typeof TARGETS;
-  /** Default: those of the table of agents. Paths are relative to the checkout or absolute. */
+  /** Default: the programs in the agent table. Paths are absolute or relative to the checkout. */
   readonly programs?: Readonly<Record<string, string>>;
 }
 
 /**
- * Bundles the programs of machines into a folder that needs nothing but Node: the tool `zonewright-agents`. The same
- * sources give the same bytes.
+ * Bundles the programs that run on machines into a folder that needs only Node: the recipe tool `zonewright-agents`.
+ * The output is reproducible.
  *
- * @returns path of the folder: `<program>.mjs` and what they load; the agents' units in `units/`, and `users.conf`
+ * @returns the folder, which holds `<program>.mjs` and their runtime files, systemd units in `units/`, and `users.conf`
  */
 export async function bundleAgents(options: BundleOptions = {}): Promise<string> {
-  const { programs = { ...programsOf(AGENTS), ...ASKED }, architecture = 'x86_64' } = options;
+  const { programs = { ...programsOf(AGENTS), ...ON_DEMAND_PROGRAMS }, architecture = 'x86_64' } = options;
   const cache = options.cache ?? cacheRoot();
   const folder = join(cache, 'agents', sourcesHash(programs, architecture));
   if (existsSync(folder)) return folder;
@@ -69,7 +69,7 @@ const unitFiles = (): readonly { readonly name: string; readonly contents: strin
   { name: 'users.conf', contents: agentUsers(AGENTS) },
 ];
 
-/** Of everything that can be bundled: looking at it takes no time, bundling takes seconds. */
+/** Hashes every source that could be bundled, as the cache key. Hashing is fast, while bundling takes seconds. */
 function sourcesHash(programs: Readonly<Record<string, string>>, architecture: string): string {
   const own = modulesIn(['agents', 'activities', 'connections', 'domain', 'machine', 'workers']);
   const files = [...own, ...Object.values(programs), ...BUNDLERS];
@@ -81,7 +81,7 @@ function sourcesHash(programs: Readonly<Record<string, string>>, architecture: s
   return hash.digest('hex').slice(0, 16);
 }
 
-/** Files that programs load while they run: path in the folder, and where it is now. */
+/** Files that the programs load at runtime, as pairs of destination in the bundle and source path. */
 function copiedFiles(architecture: keyof typeof TARGETS): readonly (readonly [to: string, from: string])[] {
   const worker = createRequire(import.meta.url).resolve('@temporalio/worker');
   const bridge = createRequire(worker).resolve('@temporalio/core-bridge');
@@ -100,7 +100,7 @@ function moveIntoPlace(partial: string, folder: string): void {
   try {
     renameSync(partial, folder);
   } catch (error) {
-    // Another run was quicker; its bytes are the same.
+    // A concurrent run finished first, with identical output.
     rmSync(partial, { recursive: true, force: true });
     if (!existsSync(folder)) throw error;
   }

@@ -1,12 +1,12 @@
-/** Makes of each program one file that needs nothing but Node, and what it loads while it runs. */
+/** Bundles each program into a single file that needs only Node and the runtime files copied next to it. */
 import { readFileSync } from 'node:fs';
 import { build, type Plugin } from 'esbuild';
 import { CODE_ROOT, modulePath } from '../../bin/installation.ts';
 
-/** Folder beside the programs that holds what etcd speaks. */
+/** The folder next to the programs that holds etcd's .proto files. */
 export const PROTOCOL = 'etcd-protocol';
 
-/** @param programs names, and the modules that they begin in: paths in the checkout or absolute ones */
+/** @param programs maps program names to entry modules, which are absolute or relative to the checkout */
 export async function bundlePrograms(
   programs: Readonly<Record<string, string>>,
 ): Promise<readonly { readonly name: string; readonly contents: Uint8Array }[]> {
@@ -20,15 +20,15 @@ export async function bundlePrograms(
     platform: 'node',
     target: 'node24',
     format: 'esm',
-    // Comments name paths of this computer; without them the bytes depend on the sources only.
+    // esbuild's comments contain local paths. Minifying removes them and makes the output reproducible.
     minifyWhitespace: true,
     minifySyntax: true,
     legalComments: 'none',
-    // Node shows the line of an uncaught error.
+    // Keep lines short, because Node prints the source line of an uncaught error.
     lineLimit: 160,
-    // What CommonJS modules expect of Node.
+    // Defines the globals that CommonJS modules expect.
     banner: { js: COMMONJS },
-    // Asked only for modules of workflow code, which no program here has.
+    // Only used to resolve workflow code, which none of these programs has.
     define: { 'require.resolve': 'zwResolve' },
     // Temporal's native module is copied beside the programs. Newer SDKs require it by a literal path.
     external: ['*.node'],
@@ -47,10 +47,10 @@ const COMMONJS = [
   `const __filename = import.meta.filename, __dirname = import.meta.dirname;`,
 ].join('');
 
-/** What a worker needs only to bundle and run workflows. A zone worker hosts activities; these would be 60 MB. */
+/** Dependencies that only workflow bundling needs. A zone's worker hosts only activities, so omit these 60 MB. */
 const WORKFLOW_ONLY = /^(webpack|@swc\/core|swc-loader|memfs|unionfs|source-map-loader)$/;
 
-/** What etcd speaks is read from a file when etcd3 is loaded; here it lies beside the program. */
+/** etcd3 reads its .proto file on load. Redirects that path to the copy next to the program. */
 const etcdProtocol: Plugin = {
   name: 'etcd-protocol',
   setup(bundler) {

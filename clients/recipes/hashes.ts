@@ -5,9 +5,8 @@ import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 
 /**
- * SHA-256 of files, remembered by path, inode and the time of the last change that the kernel notes. Nobody can set that
- * one, as builds and copies set the time of modification, so other contents never pass for what was there. Packing a
- * folder of half a gigabyte again costs a look at each file.
+ * A cache of files' SHA-256 hashes, keyed by path, inode and ctime. Unlike mtime, ctime cannot be set by builds or
+ * copies, so changed contents never match a cached entry. Repacking a 500 MB folder then costs one stat per file.
  */
 export class FileHashes {
   readonly #store: string;
@@ -25,19 +24,19 @@ export class FileHashes {
       const entries = Object.entries(JSON.parse(await readFile(store, 'utf8')) as Record<string, string>);
       return new FileHashes(store, new Map(entries));
     } catch {
-      // Absent or damaged: it is only a memory.
+      // The cache is missing or damaged; start empty.
       return new FileHashes(store, new Map());
     }
   }
 
   async of(path: string): Promise<string> {
     const before = await stat(path, { bigint: true });
-    const remembered = this.#known.get(identity(path, before));
-    if (remembered !== undefined) return remembered;
+    const cached = this.#known.get(identity(path, before));
+    if (cached !== undefined) return cached;
     const hash = createHash('sha256');
     await pipeline(createReadStream(path), hash);
     const sha256 = hash.digest('hex');
-    // A file written just now could be written again within the clock's grain: not remembered.
+    // Do not cache a file written just now: it could change again within the timestamp's granularity.
     if (Date.now() - Number(before.ctimeMs) > 2000) {
       this.#known.set(identity(path, before), sha256);
       this.#changed = true;
@@ -45,7 +44,7 @@ export class FileHashes {
     return sha256;
   }
 
-  /** Writes down what was learnt; of two processes the later one wins, which costs a hashing. */
+  /** Saves the cache. If two processes save, the later one wins, which only costs rehashing. */
   async save(): Promise<void> {
     if (!this.#changed) return;
     await mkdir(dirname(this.#store), { recursive: true });

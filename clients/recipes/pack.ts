@@ -21,17 +21,17 @@ import { collectSources, type ToolResolver } from './sources.ts';
 
 export interface PackOptions {
   readonly resolveTool: ToolResolver;
-  /** What the image is to have besides what every image has. */
+  /** Optional features to include in the image. */
   readonly extras?: readonly Extra[];
   /** Version of the Kubernetes tools. Default: the recipe's own, or else `DEFAULT_KUBERNETES`. */
   readonly kubernetes?: string | undefined;
-  /** Folder of archives that were packed before; default: where all caches are. */
+  /** Cache folder for packed archives. Default: zonewright's cache root. */
   readonly cache?: string;
 }
 
 export interface PackedRecipe {
   readonly recipe: Recipe;
-  /** What the folder has for some zones, and the image will not have. */
+  /** Optional features that the recipe offers but this image omits. */
   readonly lacks: readonly Extra[];
   /** SHA-256 over the listing of paths, modes and contents: the identity of the recipe. */
   readonly digest: string;
@@ -42,10 +42,10 @@ export interface PackedRecipe {
 }
 
 /**
- * Packs a recipe folder. The same folder gives the same bytes, on any day and for any user; packed once, it costs
- * only a look at its files.
+ * Packs a recipe folder into an archive that is byte-identical regardless of date and user. Repacking an unchanged
+ * folder only stats its files.
  *
- * @throws {InvalidInput} naming what is wrong in the folder: path, value, expectation
+ * @throws {InvalidInput} if the recipe is invalid
  */
 export async function packRecipe(folder: string, options: PackOptions): Promise<PackedRecipe> {
   const cache = options.cache ?? cacheRoot();
@@ -71,7 +71,7 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
   return { recipe, lacks, digest, archivePath, ...packed };
 }
 
-/** Images that differ in nothing are the same recipe, whatever else others could have. */
+/** Keeps only the files of the selected extras, so that unselected extras do not affect the digest. */
 const withExtras = <T extends Pick<Recipe, 'files'>>(recipe: T, extras: readonly Extra[]): T => ({
   ...recipe,
   files: recipe.files.flatMap(({ for: extra, ...file }) =>
@@ -107,7 +107,7 @@ interface Packed {
   readonly bytes: number;
 }
 
-/** The sidecar is written after the archive, so where it is, the archive is whole. */
+/** The sidecar is written after the archive, so its presence means that the archive is complete. */
 const sidecarOf = (archivePath: string): string => `${archivePath}.json`;
 
 async function readPacked(archivePath: string, hashes: FileHashes): Promise<Packed | undefined> {
@@ -139,10 +139,10 @@ export interface EntryToWrite extends ArchiveEntry {
 }
 
 /**
- * Writes a tar.gz whose bytes depend on the entries only: their order is the caller's, and times, users and groups
- * are zero. Streams, so memory does not grow with what is packed.
+ * Writes a reproducible tar.gz: entries keep the caller's order, and times, users and groups are zero. Streams the
+ * data, so memory use is constant.
  *
- * @throws {ZonewrightError} when a file is no longer what was listed
+ * @throws {ZonewrightError} if a file has changed since it was listed
  */
 export async function writeArchive(
   entries: readonly EntryToWrite[],
@@ -151,7 +151,7 @@ export async function writeArchive(
   const tar = pack();
   const hash = createHash('sha256');
   let bytes = 0;
-  const counting = passing((chunk) => {
+  const counting = tapStream((chunk) => {
     hash.update(chunk);
     bytes += chunk.length;
   });
@@ -165,7 +165,7 @@ export async function writeArchive(
     throw error;
   });
   const [writing, filling] = await Promise.allSettled([written, filled]);
-  // A failure to fill destroys the pipeline too; it is the cause.
+  // A failure to add an entry also destroys the pipeline, so report it first as the root cause.
   if (filling.status === 'rejected') throw filling.reason;
   if (writing.status === 'rejected') throw writing.reason;
   return { sha256: hash.digest('hex'), bytes };
@@ -191,7 +191,7 @@ async function writeEntry(tar: Pack, { path, mode, bytes, sha256, content }: Ent
   try {
     await pipeline(
       source,
-      passing((chunk) => hash.update(chunk)),
+      tapStream((chunk) => hash.update(chunk)),
       tar.entry(header),
     );
   } catch (cause) {
@@ -203,28 +203,27 @@ async function writeEntry(tar: Pack, { path, mode, bytes, sha256, content }: Ent
   throw new ZonewrightError('Conflict', `Cannot pack "${path}": it changed while it was packed`);
 }
 
-const passing = (see: (chunk: Buffer) => void): Transform =>
+const tapStream = (onChunk: (chunk: Buffer) => void): Transform =>
   new Transform({
     transform(chunk: Buffer, _encoding, done) {
-      see(chunk);
+      onChunk(chunk);
       done(null, chunk);
     },
   });
 
-// Refuses a zone recipe whose machines could not join, such as a copy of the recipe of 0.1.0.
-
 /**
- * Missing units are not added for the user: they depend on packages and files that such a recipe lacks as well.
+ * Rejects a zone recipe whose machines could not join, such as a copy of the recipe of 0.1.0. Missing units are not
+ * added automatically, because they depend on packages and files that such a recipe also lacks.
  *
  * @param file the recipe's file, for the error
- * @throws {InvalidInput} naming the units that the join starts and the image would not have
+ * @throws {InvalidInput} listing the systemd units that a join starts but the image would lack
  */
 async function mustHaveZoneUnits(
   file: string,
   { files }: Pick<Recipe, 'files'>,
   sources: readonly ArchiveSource[],
 ): Promise<void> {
-  // Units that come with the agents count only once a script has installed them.
+  // The agents' bundled units count only if a script installs them.
   const own = sources
     .filter(({ path }) => !path.includes('/agents/units/'))
     .map(({ path }) => basename(path));
@@ -233,7 +232,7 @@ async function mustHaveZoneUnits(
   if (!isZoneRecipe) return;
   const scripts = sources.filter(({ path }) => path === 'install.sh' || path.startsWith('install.d/'));
   const script = (await Promise.all(scripts.map((each) => readFile(each.file, 'utf8')))).join('\n');
-  // A script can do anything, so it gets the benefit of the doubt for whatever it mentions.
+  // A script can do anything, so assume that it installs every unit that it mentions.
   const installsAgents = /agents\W*\/units/.test(script);
   const agents = Object.entries(AGENTS).flatMap(([name, agent]) =>
     installsAgents || 'onlyIfTold' in agent ? [] : [unitName(name, agent)],

@@ -17,15 +17,15 @@ import { checkSources, type RecipeLayer, type ToolResolver } from './sources.ts'
 
 const BUILTIN_FOLDER = join(import.meta.dirname, '../../examples/images/zone');
 
-/** The folder of a recipe that is named by its path, or as `builtin:zone`. */
+/** Resolves a recipe's path, or `builtin:zone`, to its folder. */
 export const recipeFolderOf = (name: string): string => (name === BUILTIN_RECIPE ? BUILTIN_FOLDER : name);
 
 export interface ReadRecipe {
   /** All layers merged, as the builder reads it. */
   readonly recipe: Recipe;
-  /** What comes from which folder. The built-in recipe is first. */
+  /** The recipe's layers, each with its folder. The built-in recipe is first. */
   readonly layers: readonly RecipeLayer[];
-  /** Version of the Kubernetes programs that it takes as tools. */
+  /** Version of the Kubernetes binaries that the recipe includes as tools. */
   readonly kubernetes: string;
 }
 
@@ -35,21 +35,21 @@ export interface ReadOptions {
   readonly kubernetes?: string | undefined;
 }
 
-/** @throws {InvalidInput} with everything that is wrong in the file and in what it names */
+/** @throws {InvalidInput} listing every problem in the recipe file and the files that it references */
 export async function readRecipe(name: string, options: ReadOptions): Promise<ReadRecipe> {
   const folder = recipeFolderOf(name);
   const { recipe, layers, kubernetes: own } = await readLayers(folder, options.toolNames);
-  const asked = options.kubernetes ?? own;
-  const kubernetes = asked ?? DEFAULT_KUBERNETES;
+  const requested = options.kubernetes ?? own;
+  const kubernetes = requested ?? DEFAULT_KUBERNETES;
   const commands = recipe.test.commands.map(({ run, expect }) =>
     expect === undefined ? { run } : { run, expect: expect.replaceAll('${KUBERNETES_VERSION}', kubernetes) },
   );
   const resolved = { ...recipe, test: { ...recipe.test, commands } };
-  if (asked !== undefined) mustExpectVersion(resolved, asked, folder);
+  if (requested !== undefined) mustExpectVersion(resolved, requested, folder);
   return { recipe: resolved, layers, kubernetes };
 }
 
-/** The boot test would fail only after the whole bake. */
+/** Checks the boot test's expected Kubernetes version early. Otherwise a mismatch would fail only after the bake. */
 function mustExpectVersion(recipe: Recipe, version: string, folder: string): void {
   const expected = kubernetesOf(recipe);
   const takesKubelet = recipe.files.some(({ tool }) => tool === 'kubelet');
@@ -100,7 +100,7 @@ function withoutReplaced(base: Recipe, own: Recipe): Recipe {
   };
 }
 
-/** Parsing puts the keys into the schema's order, on which the digest depends. */
+/** Parsing sorts the keys into the schema's order, which the digest depends on. */
 function merge(base: Recipe, own: Recipe): Recipe {
   return recipeSchema.parse({
     ...own,

@@ -19,12 +19,12 @@ export interface ImageTarget {
   readonly kubernetes: string;
 }
 
-/** Gives the path of a tool's file or folder: for an image, or for this computer if none is given. */
+/** Resolves the path of a tool's file or folder: for the given image, or else for the local machine. */
 export type ToolResolver = ((name: string, image?: ImageTarget) => Promise<string>) & {
   readonly names?: () => Promise<readonly string[]>;
 };
 
-/** What a recipe takes from one folder. */
+/** The files, units and install script that a recipe takes from one folder. */
 export interface RecipeLayer extends Pick<Recipe, 'files' | 'units' | 'install'> {
   readonly folder: string;
 }
@@ -39,9 +39,9 @@ export interface SourceOptions {
 const RUN_INSTALL_SCRIPTS = join(import.meta.dirname, 'run-install-scripts.sh');
 
 /**
- * Looks up what a recipe takes from its folder and what tools it names. Fetches nothing.
+ * Checks that a recipe's local files and named tools exist. Downloads nothing.
  *
- * @throws {InvalidInput} naming everything that is missing or leaves the folder
+ * @throws {InvalidInput} listing everything that is missing or lies outside the folder
  */
 export async function checkSources(
   { files, units, install }: RecipeSources,
@@ -64,9 +64,9 @@ export async function checkSources(
 }
 
 /**
- * Every file that a recipe puts into its archive, but for `recipe.json`.
+ * Collects every file of a recipe's archive except `recipe.json`.
  *
- * @throws {InvalidInput} naming what cannot be had, put in its place or run
+ * @throws {InvalidInput} listing the files that cannot be obtained, installed or executed
  */
 export async function collectSources(
   layers: readonly RecipeLayer[],
@@ -129,7 +129,7 @@ async function mustBeTool(name: string, path: string, toolNames: ToolResolver['n
     throw new InvalidInput('recipe', [{ path, value: name, expected: `one of ${names.join(', ')}` }]);
 }
 
-/** Follows symbolic links, and holds what they lead to inside the folder. */
+/** Resolves symbolic links, and requires the target to be inside the folder. */
 async function inFolder(folder: string, path: string, where: string, only?: 'file'): Promise<string> {
   const refuse = (expected: string, cause?: unknown): never => {
     throw new InvalidInput(join(folder, 'recipe.yaml'), [{ path: where, value: path, expected }], { cause });
@@ -144,9 +144,7 @@ async function inFolder(folder: string, path: string, where: string, only?: 'fil
   return refuse(only === undefined ? 'a plain file or a folder' : 'a plain file');
 }
 
-// Lists what one item of a recipe's `files` puts into the archive.
-
-/** What the file managers of macOS and Windows leave in the folders that they show. */
+/** Metadata files that the macOS and Windows file managers create. */
 const FILE_MANAGER_FILES: ReadonlySet<string> = new Set(['.DS_Store', 'Thumbs.db', 'desktop.ini']);
 /** The first bytes of `._name`, in which macOS keeps the attributes of `name` on other file systems. */
 const APPLE_DOUBLE = Buffer.from([0x00, 0x05, 0x16, 0x07]);
@@ -160,9 +158,11 @@ interface Listing {
 }
 
 /**
- * @param from the item's file or folder on this computer
- * @param where the item, for errors: `files[2]`
- * @throws {InvalidInput} naming everything in it that cannot be packed
+ * Lists the archive entries for one item of a recipe's `files`.
+ *
+ * @param from the item's local file or folder
+ * @param where the item's path for error messages, e.g. `files[2]`
+ * @throws {InvalidInput} listing everything in the item that cannot be packed
  */
 async function entriesOf(
   from: string,
@@ -201,7 +201,7 @@ async function addFolder(listing: Listing, folder: string, path: string): Promis
     if (!isUtf8(name)) listing.refuse(file, 'a name in UTF-8');
     else if (!(await isFileManagerFile(file))) await add(listing, file, `${path}/${name.toString()}`);
   }
-  // Folders that hold something need no entry: the machine creates them for their contents.
+  // Only empty folders need an entry: the builder creates the others for their contents.
   if (listing.entries.length === before)
     listing.entries.push({ path: `${path}/`, file: folder, mode: folderMode(listing.mode ?? 0o755) });
 }
@@ -220,20 +220,20 @@ const isReadable = (path: string): Promise<boolean> =>
     () => false,
   );
 
-/** Only whether it can be executed survives: the rest depends on who checked the folder out. */
+/** Keeps only the executable bit, because the other bits depend on the user's umask. */
 const plainMode = (mode: number): number => (mode & 0o100 ? 0o755 : 0o644);
 
 /** Users who may read the files may enter the folder: 0640 becomes 0750. */
 const folderMode = (mode: number): number => mode | ((mode & 0o444) >> 2);
 
-/** Until the server begins to answer; how long a large file takes is not limited. */
-const ANSWER_TIMEOUT_MS = 60_000;
+/** Timeout for the response headers. The download itself has no time limit. */
+const RESPONSE_TIMEOUT_MS = 60_000;
 
 /**
- * Path of a file with this checksum, fetched from its URL the first time.
+ * Returns the cached file with this checksum, downloading it on first use.
  *
- * @param where how the recipe's entry is named in messages
- * @throws {InvalidInput} when nothing lies there, or something of another checksum; nothing of it is kept
+ * @param where the item's path in the recipe, for error messages
+ * @throws {InvalidInput} if the download fails or has a different checksum; nothing is cached then
  */
 export async function fetchRemoteFile(
   url: string,
@@ -262,11 +262,11 @@ export async function fetchRemoteFile(
 
 async function download(url: string, to: string, where: string): Promise<string> {
   const hash = createHash('sha256');
-  const late = new AbortController();
-  const timer = setTimeout(() => late.abort(new Error('no answer')), ANSWER_TIMEOUT_MS);
+  const timeout = new AbortController();
+  const timer = setTimeout(() => timeout.abort(new Error('no response')), RESPONSE_TIMEOUT_MS);
   try {
     const { url: address, headers } = withBasicAuth(url);
-    const response = await outboundFetch(address, { headers, signal: late.signal });
+    const response = await outboundFetch(address, { headers, signal: timeout.signal });
     clearTimeout(timer);
     if (!response.ok || !response.body) throw new Error(`status ${response.status}`);
     const hashing = new Transform({
@@ -289,7 +289,7 @@ async function download(url: string, to: string, where: string): Promise<string>
   return hash.digest('hex');
 }
 
-/** Why it could not be fetched: `fetch` itself only says that it failed. */
+/** Unwraps the cause, because `fetch` itself only reports "fetch failed". */
 function reason(error: unknown): string {
   const { message, cause } = error as Error;
   return cause instanceof Error ? cause.message : message;

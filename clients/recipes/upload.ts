@@ -5,7 +5,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { FORMAT_METADATA, refuseNewerObject } from '../../domain/store/formats.ts';
 import type { PackedRecipe } from './pack.ts';
 
-/** Where the builder finds a recipe, and what it must be. A reference small enough for any history. */
+/** The location and checksum of an uploaded recipe. Small enough for a workflow history. */
 export interface UploadedRecipe {
   readonly digest: string;
   readonly key: string;
@@ -14,9 +14,9 @@ export interface UploadedRecipe {
 }
 
 /**
- * Puts an archive into the zone store under its digest, once. The store checks the bytes against the checksum.
+ * Uploads an archive to the zone store under its digest, unless it is already there. S3 verifies the checksum.
  *
- * @throws {ZonewrightError} of type `Conflict` when another archive lies under the same digest
+ * @throws {ZonewrightError} `Conflict` if a different archive is stored under the same digest
  */
 export async function uploadRecipe(
   s3: Pick<S3Client, 'send'>,
@@ -25,17 +25,17 @@ export async function uploadRecipe(
 ): Promise<UploadedRecipe> {
   const { digest, archiveSha256, bytes } = packed;
   const key = recipeKey(digest);
-  const there = (await storedChecksum(s3, bucket, key)) ?? (await put(s3, bucket, key, packed));
-  if (there !== archiveSha256) {
+  const stored = (await storedChecksum(s3, bucket, key)) ?? (await put(s3, bucket, key, packed));
+  if (stored !== archiveSha256) {
     throw new ZonewrightError(
       'Conflict',
-      `Cannot upload recipe "${digest}": "${key}" holds other bytes (${there})`,
+      `Cannot upload recipe "${digest}": "${key}" holds a different archive (${stored})`,
     );
   }
   return { digest, key, archiveSha256, bytes };
 }
 
-/** SHA-256 of the archive below a key, hex; `undefined` where there is none. */
+/** The hex SHA-256 of the archive at a key, or `undefined` if the object does not exist. */
 export async function storedChecksum(
   s3: Pick<S3Client, 'send'>,
   bucket: string,
@@ -69,12 +69,12 @@ async function put(
         Metadata: { ...FORMAT_METADATA, sha256: archiveSha256 },
         IfNoneMatch: '*',
       }),
-      // Some hundred megabytes take as long as they take.
+      // No timeout: an archive can be hundreds of megabytes.
       { requestTimeout: 0 },
     );
     return archiveSha256;
   } catch (error) {
-    // Somebody else put it in the meantime: look what it is.
+    // Another client uploaded it concurrently, so return that object's checksum.
     if (!(error instanceof S3ServiceException) || error.$metadata.httpStatusCode !== 412) throw error;
     return (await storedChecksum(s3, bucket, key)) ?? 'nothing';
   }

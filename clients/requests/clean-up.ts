@@ -9,7 +9,7 @@ export function prepareCleanUp({ context }: Sources, remove: boolean): Operation
   return operationRequest({
     type: 'CleanUp',
     id: `clean-up-${environment}`,
-    question: remove ? `Remove ${what}?` : `Look for ${what}?`,
+    question: remove ? `Remove ${what}?` : `List ${what}?`,
     plan: `write missing operation records, then ${remove ? 'remove' : 'list'} ${what}`,
     document: { environment, remove },
     hash: remove ? 'remove' : 'report',

@@ -6,8 +6,10 @@ import { mustDescribe } from '../operations/read-schedules.ts';
 import { reasonSuffix } from '../../domain/text/people.ts';
 
 /**
- * @returns what the zone store is to keep of it
- * @throws {ClientError} refused, when it is paused already, or not paused
+ * Pauses or resumes a schedule.
+ *
+ * @returns the copy of the schedule to save in the zone store
+ * @throws {ClientError} if the schedule is already in the requested state
  */
 export async function setPaused(
   client: Client,
@@ -18,7 +20,7 @@ export async function setPaused(
   const found = await mustDescribe(client, id);
   const { state } = found;
   if (state.paused === paused) {
-    const is = paused ? `paused already${reasonSuffix(state.note)}` : 'not paused';
+    const is = paused ? `already paused${reasonSuffix(state.note)}` : 'not paused';
     throw new ClientError(
       EXIT.refused,
       `Cannot ${paused ? 'pause' : 'resume'} schedule "${id}": it is ${is}`,
@@ -30,13 +32,13 @@ export async function setPaused(
   return { ...storedSchedule(found), paused, note };
 }
 
-const STARTED_MS = 10_000;
+const START_TIMEOUT_MS = 10_000;
 
 /**
- * Starts its operation now, paused or not.
+ * Starts a schedule's operation now, even if the schedule is paused.
  *
  * @returns the id of the operation
- * @throws {ClientError} refused, naming the one that is at work
+ * @throws {ClientError} if the schedule's previous operation is still running
  */
 export async function triggerSchedule(client: Client, id: string): Promise<string> {
   const { info } = await mustDescribe(client, id);
@@ -44,11 +46,11 @@ export async function triggerSchedule(client: Client, id: string): Promise<strin
   if (running) {
     throw new ClientError(
       EXIT.refused,
-      `Cannot trigger schedule "${id}": its operation "${running.workflow.workflowId}" is at work`,
+      `Cannot trigger schedule "${id}": its operation "${running.workflow.workflowId}" is still running`,
     );
   }
   await client.schedule.getHandle(id).trigger(ScheduleOverlapPolicy.SKIP);
-  const deadline = Date.now() + STARTED_MS;
+  const deadline = Date.now() + START_TIMEOUT_MS;
   while (Date.now() < deadline) {
     const now = await mustDescribe(client, id);
     const latest = now.info.recentActions.at(-1);
@@ -57,8 +59,8 @@ export async function triggerSchedule(client: Client, id: string): Promise<strin
   }
   throw new ClientError(
     EXIT.failed,
-    `Schedule "${id}" was triggered and has started nothing within ${STARTED_MS / 1000} s`,
-    { expectation: `an operation; look with "zonewright schedule show ${id}"` },
+    `Schedule "${id}" was triggered but started no operation within ${START_TIMEOUT_MS / 1000} s`,
+    { expectation: `a new operation; check with "zonewright schedule show ${id}"` },
   );
 }
 

@@ -1,4 +1,4 @@
-/** Operations that begin by themselves: Temporal's schedules, as far as they are ours. */
+/** Creates and updates the Temporal schedules that start operations periodically. */
 import { ScheduleAlreadyRunning, type Client } from '@temporalio/client';
 import { noteDeprecated } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -12,11 +12,11 @@ import type { Asker } from '../requests/start-options.ts';
 const DEPRECATED_BACKUP_INTERVAL_MS = 5 * MINUTE;
 
 /**
- * Lets an operation begin by itself at an interval, instead of now. Makes the schedule, or changes the one that is
- * there; a paused one stays paused.
+ * Schedules an operation at an interval instead of starting it now. Creates the schedule or updates the existing one;
+ * a paused schedule stays paused.
  *
- * @returns whether it was made, and what the zone store is to keep of it
- * @throws {ClientError} for an operation that only persons may start, and for an interval that is too short
+ * @returns whether the schedule was created, and the copy to save in the zone store
+ * @throws {ClientError} if the operation type cannot be scheduled, or the interval is too short
  */
 export async function putSchedule(
   client: Client,
@@ -27,7 +27,7 @@ export async function putSchedule(
   const { id, type } = request;
   const startedBy: readonly string[] = operations[type].startedBy;
   if (!startedBy.includes('schedule'))
-    throw new ClientError(EXIT.refused, `Cannot schedule "${id}": only persons may start ${type}`);
+    throw new ClientError(EXIT.refused, `Cannot schedule "${id}": only users may start ${type}`);
   if (type === 'EtcdBackupRestore' && everyMs >= DEPRECATED_BACKUP_INTERVAL_MS && everyMs < SHORTEST_MS) {
     noteDeprecated(
       `--every below ${SHORTEST_MS / MINUTE} minutes: a backup is skipped while the previous one still runs`,
@@ -37,7 +37,7 @@ export async function putSchedule(
       expectation: `an interval of at least ${duration(SHORTEST_MS)}`,
     });
   }
-  const kept = keptOf(request, everyMs, fields);
+  const kept = scheduleFor(request, everyMs, fields);
   await request.provide?.();
   try {
     await client.schedule.create(scheduleOptions(kept));
@@ -46,15 +46,15 @@ export async function putSchedule(
     if (!(error instanceof ScheduleAlreadyRunning)) throw error;
     const { spec, action, policies } = scheduleOptions(kept);
     let state = { paused: false, note: '' };
-    await client.schedule.getHandle(id).update((there) => {
-      state = { paused: there.state.paused, note: there.state.note ?? '' };
+    await client.schedule.getHandle(id).update((existing) => {
+      state = { paused: existing.state.paused, note: existing.state.note ?? '' };
       return { spec, action, policies, state };
     });
     return { created: false, kept: { ...kept, ...state } };
   }
 }
 
-function keptOf(
+function scheduleFor(
   { id, type, input }: OperationRequest,
   everyMs: number,
   fields: Omit<Asker, 'actor'>,

@@ -6,10 +6,10 @@ import { MOST_BYTES } from '../../domain/services/state/secret-versions.ts';
 import { secretName } from '../../domain/services/spec/secrets.ts';
 
 /**
- * The value that somebody gives to a secret. No message has it.
+ * Reads and validates the value for `secret set`. Error messages never include the value.
  *
- * @param file where it is; stdin without one
- * @throws {InvalidInput} when the name or the value cannot be that of a secret
+ * @param file the file to read; default: stdin
+ * @throws {InvalidInput} if the name or the value is invalid
  */
 export async function readValue(name: string, file: string | undefined): Promise<Uint8Array> {
   const read = secretName.safeParse(name);
@@ -20,7 +20,7 @@ export async function readValue(name: string, file: string | undefined): Promise
   const size = `${value.length} bytes`;
   if (value.length === 0) throw refuse('value', size, 'a value');
   if (value.length > MOST_BYTES) throw refuse('value', size, `at most ${MOST_BYTES} bytes`);
-  if (!isText(value)) throw refuse('value', size, 'text in UTF-8; base64 makes text of anything');
+  if (!isText(value)) throw refuse('value', size, 'text in UTF-8; encode binary data as base64');
   return value;
 }
 
@@ -35,11 +35,11 @@ async function fromFile(file: string): Promise<Uint8Array> {
   }
 }
 
-/** Without the line end that `echo` and most programs add. A terminal would show what is typed. */
+/** Strips the trailing newline that `echo` and most programs add. Refuses a terminal, which would echo the value. */
 async function fromStdin(name: string): Promise<Uint8Array> {
   if (process.stdin.isTTY)
     throw new ClientError(EXIT.usage, `Cannot read the value of "${name}" from a terminal`, {
-      expectation: `it on stdin, e.g. "pass show ${name} | zonewright secret set ${name}", or --file`,
+      expectation: `the value on stdin, e.g. "pass show ${name} | zonewright secret set ${name}", or --file`,
     });
   const value = await buffer(process.stdin);
   const ends = value.at(-1) === 0x0a ? (value.at(-2) === 0x0d ? 2 : 1) : 0;

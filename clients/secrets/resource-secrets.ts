@@ -6,8 +6,8 @@ import { resourceSecretsKey } from '../../domain/zone/kubernetes/resource-secret
 import { seal } from './store.ts';
 
 /**
- * Stores the sealed objects of a zone's initial resources, in the form that `unseal` of the signer opens. They are one
- * S3 object, so that a zone never gets a mixture of two renderings.
+ * Encrypts and uploads the secret objects of a zone's initial resources, in the format that the signer's `unseal` reads.
+ * They are stored as one S3 object, so that a zone never gets a mix of two renderings.
  */
 export async function sendResourceSecrets(
   aws: Pick<AwsClients, 's3' | 'kms'>,

@@ -1,4 +1,4 @@
-/** Secrets in the zone store. Their values are sealed before they leave this computer, and never come back to it. */
+/** Secrets in the zone store. The client seals (encrypts) values with KMS before upload and never decrypts them. */
 import { randomBytes } from 'node:crypto';
 import pMap from 'p-map';
 import { SOME_AT_ONCE } from '../../domain/batches.ts';
@@ -34,7 +34,7 @@ export const secretNames = (context: ZonewrightContext): Promise<string[]> =>
     return secretsAmong(objects.map(({ key }) => key));
   });
 
-/** What is kept of each secret; one that does not exist is not in it. */
+/** Reads stored secrets by name. Secrets that do not exist are absent from the result. */
 export const readSecrets = (
   context: ZonewrightContext,
   names: readonly string[],
@@ -50,7 +50,7 @@ export const readSecrets = (
     return Object.fromEntries((await pMap(names, read, SOME_AT_ONCE)).flat());
   });
 
-/** Versions of these secrets; where one does not exist, those of all, so that it can be told which was meant. */
+/** Lists the versions of these secrets. If one does not exist, lists all secrets, so that errors can suggest a name. */
 export async function knownSecrets(
   context: ZonewrightContext,
   names: readonly string[],
@@ -65,7 +65,7 @@ export async function knownSecrets(
   );
 }
 
-/** Seals a value and keeps it as the latest of its secret. */
+/** Seals a value and stores it as the secret's latest version. */
 export const setSecret = (
   context: ZonewrightContext,
   name: string,
@@ -77,27 +77,27 @@ export const setSecret = (
     const sealed = await seal(aws, value, secretPlace(object.bucket, name));
     const set = { version: randomBytes(6).toString('hex'), setAt: new Date().toISOString(), setBy };
     for (;;) {
-      const seen = await readSeen(aws, object.bucket, object.key);
-      const before = seen && readStored(storedSecretSchema, seen.text, `secret "${object.key}"`);
+      const current = await readSeen(aws, object.bucket, object.key);
+      const before = current && readStored(storedSecretSchema, current.text, `secret "${object.key}"`);
       const inUse = await versionsInUse(context, name);
       const next = JSON.stringify(withValue(before, { ...set, sealed }, inUse));
-      // Somebody else may have set it meanwhile: theirs is kept as well.
-      if (await writeOver(aws, object, next, seen?.etag)) return set;
+      // Retry on a concurrent write, so that both versions are kept.
+      if (await writeOver(aws, object, next, current?.etag)) return set;
     }
   });
 
-/** Versions that instances in any active zone may have. */
+/** The versions of a secret that services in active zones may be using. */
 async function versionsInUse(context: ZonewrightContext, name: string): Promise<ReadonlySet<string>> {
   const services = (await readZoneStates(context)).flatMap(({ recorded }) => Object.values(recorded));
   const secrets = services.flatMap(secretsOf).filter((one) => one.name === name);
   return new Set(secrets.flatMap(({ version }) => version ?? []));
 }
 
-/** Removes a secret with all of its values for good. */
+/** Permanently deletes a secret and all its versions. */
 export const removeSecret = (context: ZonewrightContext, name: string): Promise<void> =>
   withAws(context, (aws) => deleteObject(aws, context.store.bucket, secretKey(name)));
 
-/** Encrypts at most 4,096 bytes with the account's key, for one place. */
+/** Encrypts up to 4,096 bytes with the account's KMS key, using `place` as the encryption context. */
 export async function seal(
   { kms }: Pick<AwsClients, 'kms'>,
   Plaintext: Uint8Array,
@@ -112,7 +112,7 @@ export async function seal(
     if (!(cause instanceof NotFoundException)) throw cause;
     throw new ClientError(EXIT.refused, `Cannot seal a secret: the account has no key "${SEALING_KEY}" yet`, {
       cause,
-      expectation: 'a zone without secrets, or the stack of "zonewright aws setup": either makes the key',
+      expectation: 'the key to exist; run "zonewright aws setup", or first create a zone without secrets',
     });
   }
 }

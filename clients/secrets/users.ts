@@ -8,7 +8,7 @@ import { readZoneStates } from '../services/zone-state.ts';
 import { secretNames } from './store.ts';
 import type { OnUnreadable } from '../../domain/store/formats.ts';
 
-/** Services of active zones, and routers, by the secrets that they were given: `web of zone03`. */
+/** Maps each secret to the services and routers of active zones that use it, e.g. `web of zone03`. */
 export async function usersOfSecrets(
   context: ZonewrightContext,
   onUnreadable?: OnUnreadable,
@@ -28,7 +28,7 @@ export async function usersOfSecrets(
   return new Map([...byName].map(([name, all]) => [name, all.map(({ user }) => user)]));
 }
 
-/** @throws {ClientError} when there is no such secret, or a service has it */
+/** @throws {ClientError} if the secret does not exist or is in use */
 export async function mustBeUnused(context: ZonewrightContext, name: string): Promise<void> {
   const names = await secretNames(context);
   if (!names.includes(name)) {
@@ -44,7 +44,7 @@ export async function mustBeUnused(context: ZonewrightContext, name: string): Pr
       EXIT.refused,
       `Cannot remove secret "${name}": ${users.join(', ')} need${users.length > 1 ? '' : 's'} it`,
       {
-        expectation: 'services that do not name it; apply them first',
+        expectation: 'no service that uses it; remove it from those services and apply them first',
       },
     );
 }

@@ -5,10 +5,10 @@ import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { knownSecrets } from './store.ts';
 
 /**
- * Services with the versions of their secrets, so that a plan says which values there will be.
+ * Pins the services' secrets to their current versions, so that the plan determines which values are deployed.
  *
- * @param where how to name the services in messages, e.g. their file
- * @throws {InvalidInput} naming each secret that does not exist
+ * @param where the source of the services for error messages, e.g. their file
+ * @throws {InvalidInput} listing each secret that does not exist
  */
 export async function withSecretVersions(
   context: ZonewrightContext,

@@ -10,7 +10,7 @@ import {
 import { parseYamlDocuments } from '../../domain/input/yaml.ts';
 import { readUserFile } from '../yaml-file.ts';
 
-/** @throws {InvalidInput} where the file has no catalogue, or a wrong one */
+/** @throws {InvalidInput} if the file contains no catalogue or an invalid one */
 export async function readCatalogs(file: string): Promise<Converted[]> {
   const bytes = await readUserFile(file, 'the catalogue');
   const documents = parseYamlDocuments(bytes, file, catalogSchema) as ({
@@ -24,7 +24,7 @@ export async function readCatalogs(file: string): Promise<Converted[]> {
   ]);
 }
 
-/** YAML, to be put below a service. */
+/** Renders the converted catalogue as YAML to paste under a service in `services.yml`. */
 export const convertedText = (converted: readonly Converted[]): string =>
   [
     ...converted.map(

@@ -15,7 +15,7 @@ import { readYamlFile } from '../yaml-file.ts';
  */
 export async function readServices(path: string): Promise<ServicesSpec> {
   const written = await readYamlFile(path, 'the services', servicesSchema);
-  // Plans and records look services up in plain objects, where this name always finds a function.
+  // Plans and records index plain objects by service name, where "constructor" would find the inherited function.
   if (Object.hasOwn(written ?? {}, 'constructor'))
     throw new InvalidInput(path, [
       {
@@ -29,19 +29,19 @@ export async function readServices(path: string): Promise<ServicesSpec> {
 }
 
 /**
- * The same service with other images.
+ * Returns the service's spec with its container images replaced.
  *
- * @param images each `<image>` for a service of one container, or `<container>=<image>`
- * @throws {InvalidInput} when a container is meant that the service does not have, or the name of an image is malformed
+ * @param images each `<container>=<image>`, or just `<image>` for a single-container service
+ * @throws {InvalidInput} for an unknown container or a malformed image name
  */
 export function withImages(service: string, spec: ServiceSpec, images: readonly string[]): ServiceSpec {
   const names = spec.containers.map(({ name }) => name);
-  const chosen = new Map(images.map((given) => choose(service, names, given)));
+  const chosen = new Map(images.map((given) => parseImageOption(service, names, given)));
   const containers = spec.containers.map((one) => ({ ...one, image: chosen.get(one.name) ?? one.image }));
   return { ...spec, containers };
 }
 
-function choose(
+function parseImageOption(
   service: string,
   names: readonly string[],
   given: string,
@@ -51,7 +51,7 @@ function choose(
   const refuse = (value: string, expected: string): InvalidInput =>
     new InvalidInput(`the image of "${service}"`, [{ path: '--image', value, expected }]);
   if (second === undefined && names.length !== 1)
-    throw refuse(given, `<container>=<image>, of the containers ${names.join(', ')}`);
+    throw refuse(given, `<container>=<image>, where <container> is one of ${names.join(', ')}`);
   if (!names.includes(container)) {
     const nearest = nearestWord(container, names);
     throw refuse(

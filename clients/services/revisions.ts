@@ -13,9 +13,9 @@ import { readDocument } from '../../connections/zone-store.ts';
 import { mustKnow } from './zone-state.ts';
 
 /**
- * What a service was told to be, the oldest first; also of one that was removed.
+ * Reads a service's revisions, oldest first. Also works for a removed service.
  *
- * @throws {ClientError} when the zone never had such a service
+ * @throws {ClientError} if the zone never had this service
  */
 export async function readRevisions(
   context: ZonewrightContext,
@@ -30,10 +30,10 @@ export async function readRevisions(
 }
 
 /**
- * The revision to go back to.
+ * Selects the revision to roll back to.
  *
- * @param to its number; without it the last one that says something else than what runs
- * @throws {ClientError} when there is none
+ * @param to the revision number. Default: the latest revision that differs from the running spec.
+ * @throws {ClientError} if there is no such revision
  */
 export function revisionBefore(
   revisions: readonly Revision[],
@@ -49,10 +49,10 @@ export function revisionBefore(
   const known = revisions.map(({ revision }) => revision);
   const [wanted, expectation] =
     to === undefined
-      ? ['there is no other revision', 'one that was applied before']
+      ? ['there is no other revision', 'an earlier revision with a different spec']
       : [
           `there is no revision ${to}`,
-          known.length === 0 ? 'a revision; none is kept' : `one of ${known.join(', ')}`,
+          known.length === 0 ? 'a revision; none is stored' : `one of ${known.join(', ')}`,
         ];
   throw new ClientError(EXIT.usage, `Cannot roll "${service}" back: ${wanted}`, { expectation });
 }

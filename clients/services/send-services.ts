@@ -3,7 +3,7 @@ import type { AwsClients } from '../../connections/aws.ts';
 import { servicesKey, servicesText, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 
-/** Puts services into the zone store, where the operation finds them that is told their hash. */
+/** Uploads a services spec to the zone store, where the operation finds it by digest. */
 export async function sendServices(
   { s3 }: Pick<AwsClients, 's3'>,
   bucket: string,

@@ -1,8 +1,8 @@
-/** A line of `service list`. */
+/** One row of `service list`. */
 export interface ServiceSummary {
   readonly zone: string;
   readonly service: string;
-  /** `web@3…7`; two ranges while a roll is on its way. */
+  /** Instance range, e.g. `web@3…7`. Two ranges during a roll. */
   readonly instances: string;
   readonly version: string;
   readonly images: readonly string[];

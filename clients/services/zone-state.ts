@@ -1,4 +1,4 @@
-/** What a plan about services needs to know: read from the zone store, as the last operations left it. */
+/** Reads the zone state that service plans are based on from the zone store. */
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -13,9 +13,9 @@ import { listManifests, listManifestsFor } from '../zones/manifests.ts';
 import { mustHaveBordersFor } from '../zones/releases.ts';
 
 /**
- * @param zone name or domain; the only active zone without it
- * @param operation that is being planned: the zone's borders must be able to serve it
- * @throws {ClientError} when there is no such zone, or it is not active
+ * @param zone name or domain. Default: the only active zone.
+ * @param operation the operation being planned, which the zone's borders must support
+ * @throws {ClientError} if the zone does not exist or is not active
  */
 export async function readZoneState(
   context: ZonewrightContext,
@@ -33,7 +33,7 @@ export async function readZoneState(
   });
 }
 
-/** Grounds of all active zones. @param onUnreadable see `listManifests` */
+/** Reads the state of all active zones. @param onUnreadable see `listManifests` */
 export const readZoneStates = (
   context: ZonewrightContext,
   onUnreadable?: OnUnreadable,
@@ -43,13 +43,13 @@ export const readZoneStates = (
     const manifests = (await listManifests(aws, bucket, onUnreadable)).filter(
       ({ state }) => state === 'active',
     );
-    const grounds = await Promise.all(
+    const states = await Promise.all(
       manifests.map((manifest) => skipUnreadable(readZoneStateIn(aws, bucket, manifest), onUnreadable)),
     );
-    return grounds.filter((ground) => ground !== undefined);
+    return states.filter((zoneState) => zoneState !== undefined);
   });
 
-/** The ground of a zone whose manifest was read already. */
+/** Reads the state of a zone whose manifest is already loaded. */
 export async function readZoneStateIn(
   aws: Pick<AwsClients, 's3'>,
   bucket: string,
@@ -77,7 +77,7 @@ function pick(manifests: readonly ZoneManifest[], zone: string | undefined): Zon
   throw new ClientError(EXIT.usage, `Cannot find zone "${zone}"`, { expectation: known });
 }
 
-/** @throws {ClientError} when there is no service of this name among `known` */
+/** Looks up a service by name. @throws {ClientError} if it is not in `known` */
 export function mustKnow<T>(known: Readonly<Record<string, T>>, service: string, where: string): T {
   const found = Object.hasOwn(known, service) ? known[service] : undefined;
   if (found !== undefined) return found;

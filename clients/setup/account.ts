@@ -1,4 +1,4 @@
-/** Sets an account up for an environment: what it lacks is made by a stack of CloudFormation, what is there stays as it is. */
+/** Sets up an AWS account for an environment. A CloudFormation stack creates what is missing; the rest is untouched. */
 import { DescribeStackResourcesCommand, type CloudFormationClient } from '@aws-sdk/client-cloudformation';
 import { DescribeKeyCommand, NotFoundException } from '@aws-sdk/client-kms';
 import { HeadBucketCommand, S3ServiceException } from '@aws-sdk/client-s3';
@@ -20,22 +20,22 @@ import { proposeChanges, settledStack, type ChangeSet } from './change-set.ts';
 export interface Setup {
   readonly accountId: string;
   readonly template: StackTemplate;
-  /** There without the stack's doing. */
+  /** Resources that already exist outside the stack. */
   readonly present: readonly Lasting[];
 }
 
 export interface SetupDocument {
   readonly accountId: string;
-  /** Parts that were there, made by somebody else. */
+  /** Resources that already existed outside the stack. */
   readonly present: readonly Lasting[];
   readonly changes: readonly {
     /** `add`, `modify`, `replace` or `remove`. */
     readonly change: string;
-    /** `IAM Role` */
+    /** Resource type, e.g. `IAM Role`. */
     readonly type: string;
     readonly name: string;
   }[];
-  /** Of the environment's domain, for its parent; where the domain was made. */
+  /** Name servers to delegate the environment's domain to. Present if the stack created the hosted zone. */
   readonly nameServers?: readonly string[];
 }
 
@@ -49,21 +49,21 @@ export async function setupOf(
   const { domain } = context.environment;
   const { accountId } = await callerOf(aws);
   const stack = await settledStack(cloudFormation, STACK);
-  const isStoreThere = await hasStore(aws, context, accountId);
+  const storeExists = await hasStore(aws, context, accountId);
   const other = stack?.Outputs?.find(({ OutputKey }) => OutputKey === 'Bucket')?.OutputValue ?? bucket;
   // An earlier release may have recorded a bucket that the account could never use.
   if (other !== bucket && (await bucketStatus(aws, other, accountId)) === 'own') {
-    const expected = `"${other}", which account ${accountId} is set up for; another environment takes an account of its own`;
+    const expected = `"${other}", which account ${accountId} is set up for; another environment needs its own account`;
     throw new InvalidInput(`context "${context.name}"`, [{ path: 'store.bucket', value: bucket, expected }]);
   }
-  const own = stack === undefined ? [] : await partsOf(cloudFormation);
-  const found = await presentIn(aws, isStoreThere, domain);
+  const own = stack === undefined ? [] : await stackResourceIds(cloudFormation);
+  const found = await presentIn(aws, storeExists, domain);
   const present = found.filter((one) => !own.includes(one));
   const template = accountStack({ region: context.aws.region, accountId, bucket, domain, present });
   return { accountId, template, present };
 }
 
-/** @param trusted who may take on the workers' roles beside EC2 instances: ARNs; as it is where undefined */
+/** @param trusted ARNs that may assume the workers' roles besides EC2; undefined keeps the current list */
 export const proposeSetup = (
   aws: CloudFormationClient,
   { template }: Setup,
@@ -71,26 +71,26 @@ export const proposeSetup = (
 ): Promise<ChangeSet> =>
   proposeChanges(aws, STACK, { template, parameters: { [TRUSTED]: trusted?.join(',') } });
 
-async function partsOf(aws: CloudFormationClient): Promise<(string | undefined)[]> {
+async function stackResourceIds(aws: CloudFormationClient): Promise<(string | undefined)[]> {
   const { StackResources = [] } = await aws.send(new DescribeStackResourcesCommand({ StackName: STACK }));
   return StackResources.map(({ LogicalResourceId }) => LogicalResourceId);
 }
 
-async function presentIn(aws: AwsClients, isStoreThere: boolean, domain: string): Promise<Lasting[]> {
-  const looks: Readonly<Record<Lasting, Promise<boolean>>> = {
-    Store: Promise.resolve(isStoreThere),
-    SealingKey: isThere(aws.kms.send(new DescribeKeyCommand({ KeyId: SEALING_KEY }))),
+async function presentIn(aws: AwsClients, storeExists: boolean, domain: string): Promise<Lasting[]> {
+  const checks: Readonly<Record<Lasting, Promise<boolean>>> = {
+    Store: Promise.resolve(storeExists),
+    SealingKey: exists(aws.kms.send(new DescribeKeyCommand({ KeyId: SEALING_KEY }))),
     Domain: hostedZoneOf(aws, domain).then((id) => id !== undefined),
   };
   const found = await Promise.all(
-    Object.entries(looks).map(async ([part, there]) => ((await there) ? [part] : [])),
+    Object.entries(checks).map(async ([resource, isPresent]) => ((await isPresent) ? [resource] : [])),
   );
   return found.flat() as Lasting[];
 }
 
-async function isThere(look: Promise<unknown>): Promise<boolean> {
+async function exists(request: Promise<unknown>): Promise<boolean> {
   try {
-    await look;
+    await request;
     return true;
   } catch (error) {
     if (error instanceof NotFoundException) return false;
@@ -121,7 +121,7 @@ async function bucketStatus(
     await s3.send(new HeadBucketCommand({ Bucket, ExpectedBucketOwner }));
     return 'own';
   } catch (error) {
-    // The answer to a HEAD has no body, and hence no code.
+    // A HEAD response has no body, and therefore no error code.
     const status = error instanceof S3ServiceException ? error.$metadata.httpStatusCode : undefined;
     if (status === 301 || status === 403 || status === 404) return BUCKET_STATUSES[status];
     throw error;

@@ -1,4 +1,4 @@
-/** Changes of a CloudFormation stack: worked out by AWS, shown, and then carried out as they were shown. */
+/** Creates, discards and executes CloudFormation change sets, so that the changes shown are the changes applied. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   CreateChangeSetCommand,
@@ -16,32 +16,32 @@ import {
 } from '@aws-sdk/client-cloudformation';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
-/** Changes that AWS keeps ready for a stack; `changes` is empty where it has all that the template says. */
+/** A pending change set. `changes` is empty if the stack already matches the template. */
 export interface ChangeSet {
   readonly stack: string;
-  /** Absent where there is nothing to do. */
+  /** Absent if there are no changes. */
   readonly id?: string;
-  /** Whether the stack is there for the sake of these changes alone. */
+  /** True if this change set creates the stack. */
   readonly isFirst: boolean;
   readonly changes: readonly Change[];
 }
 
-interface Wanted {
+interface DesiredStack {
   readonly template: object;
-  /** Those that are not named keep the value that they have. */
+  /** A parameter whose value is undefined keeps its current value. */
   readonly parameters: Readonly<Record<string, string | undefined>>;
 }
 
-/** The stack of this name, once nobody is changing it; undefined where there is none. */
+/** Waits until no change to the stack is in progress and returns it. Returns undefined if it does not exist. */
 export async function settledStack(aws: CloudFormationClient, stack: string): Promise<Stack | undefined> {
   for (;;) {
     const found = await findStack(aws, stack);
     const { StackStatus: status = '' } = found ?? {};
     if (status === 'DELETE_COMPLETE' || status === 'REVIEW_IN_PROGRESS') return undefined;
     if (!status.endsWith('_IN_PROGRESS')) return found;
-    await sleep(LOOK_MS);
+    await sleep(POLL_MS);
   }
 }
 
@@ -54,11 +54,11 @@ async function findStack(aws: CloudFormationClient, StackName: string): Promise<
   }
 }
 
-/** Has AWS work out what the template changes. Nothing is changed by it. */
+/** Creates a change set for the template without executing it. */
 export async function proposeChanges(
   aws: CloudFormationClient,
   stack: string,
-  { template, parameters }: Wanted,
+  { template, parameters }: DesiredStack,
 ): Promise<ChangeSet> {
   const isFirst = (await settledStack(aws, stack)) === undefined;
   const { Id: id = '' } = await aws.send(
@@ -66,7 +66,7 @@ export async function proposeChanges(
       StackName: stack,
       ChangeSetName: `zonewright-${Date.now()}`,
       ChangeSetType: isFirst ? 'CREATE' : 'UPDATE',
-      // Otherwise a stack stays that can only be deleted.
+      // Otherwise a failed creation leaves a stack that can only be deleted.
       ...(isFirst ? { OnStackFailure: 'DELETE' } : {}),
       TemplateBody: JSON.stringify(template),
       Capabilities: ['CAPABILITY_NAMED_IAM'],
@@ -77,25 +77,26 @@ export async function proposeChanges(
     }),
   );
   const proposed = { stack, id, isFirst };
-  const changes = await workedOut(aws, id);
+  const changes = await waitForChanges(aws, id);
   if (changes.length > 0) return { ...proposed, changes };
   await forget(aws, { ...proposed, changes });
   return { stack, isFirst, changes };
 }
 
-const SAME = /didn't contain changes|No updates are to be performed/;
+const NO_CHANGES = /didn't contain changes|No updates are to be performed/;
 
-async function workedOut(aws: CloudFormationClient, id: string): Promise<Change[]> {
+async function waitForChanges(aws: CloudFormationClient, id: string): Promise<Change[]> {
   const changes: Change[] = [];
   for (let NextToken: string | undefined; ;) {
     const found = await aws.send(
       new DescribeChangeSetCommand({ ChangeSetName: id, ...(NextToken && { NextToken }) }),
     );
     const { Status = '', StatusReason = '' } = found;
-    if (Status === 'FAILED' && SAME.test(StatusReason)) return [];
-    if (Status === 'FAILED') throw new ClientError(EXIT.refused, `AWS refuses the changes: ${StatusReason}`);
+    if (Status === 'FAILED' && NO_CHANGES.test(StatusReason)) return [];
+    if (Status === 'FAILED')
+      throw new ClientError(EXIT.refused, `CloudFormation rejected the changes: ${StatusReason}`);
     if (Status !== 'CREATE_COMPLETE') {
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
       continue;
     }
     changes.push(...(found.Changes ?? []));
@@ -104,26 +105,26 @@ async function workedOut(aws: CloudFormationClient, id: string): Promise<Change[
   }
 }
 
-/** Takes back what was proposed, and with it a stack that was there for nothing else. */
+/** Deletes a change set, and the empty stack if it was created only for this change set. */
 export async function forget(aws: CloudFormationClient, { id, isFirst, stack }: ChangeSet): Promise<void> {
   if (id === undefined) return;
   await aws.send(new DeleteChangeSetCommand({ ChangeSetName: id }));
   const { StackStatus: status, StackId } = (isFirst && (await findStack(aws, stack))) || {};
-  // Somebody else may have been quicker to agree: then it is theirs.
+  // Keep the stack if another user has executed a change set on it in the meantime.
   if (status === 'REVIEW_IN_PROGRESS') await aws.send(new DeleteStackCommand({ StackName: StackId }));
 }
 
 /**
- * Carries out what was proposed; AWS takes it back as a whole where a part fails.
+ * Executes a change set. If a resource fails, CloudFormation rolls back all changes.
  *
- * @param tell hears of each part that is ready or has failed
+ * @param onEvent called for each resource that completes or fails
  * @returns the stack's outputs
- * @throws {ClientError} with what AWS says of the part that failed first
+ * @throws {ClientError} with the reason for the first resource failure
  */
 export async function carryOutChanges(
   aws: CloudFormationClient,
   { id, stack }: ChangeSet,
-  tell: (event: StackEvent) => void,
+  onEvent: (event: StackEvent) => void,
 ): Promise<Readonly<Record<string, string>>> {
   const { StackId: StackName = stack } = (await findStack(aws, stack)) ?? {};
   const seen = new Set((await eventsOf(aws, StackName)).map(({ EventId }) => EventId));
@@ -131,26 +132,26 @@ export async function carryOutChanges(
   let failed: StackEvent | undefined;
   for (;;) {
     const found = await findStack(aws, StackName);
-    const news = (await eventsOf(aws, StackName)).filter(({ EventId }) => !seen.has(EventId));
-    for (const event of news.toReversed()) {
+    const newEvents = (await eventsOf(aws, StackName)).filter(({ EventId }) => !seen.has(EventId));
+    for (const event of newEvents.toReversed()) {
       seen.add(event.EventId);
       if (event.ResourceStatus?.endsWith('_FAILED')) failed ??= event;
-      if (!event.ResourceStatus?.endsWith('_IN_PROGRESS')) tell(event);
+      if (!event.ResourceStatus?.endsWith('_IN_PROGRESS')) onEvent(event);
     }
     const { StackStatus: status = 'DELETE_COMPLETE', Outputs = [] } = found ?? {};
     if (status === 'CREATE_COMPLETE' || status === 'UPDATE_COMPLETE')
       return Object.fromEntries(
         Outputs.map(({ OutputKey = '', OutputValue = '' }) => [OutputKey, OutputValue]),
       );
-    if (!status.endsWith('_IN_PROGRESS')) throw refusalOf(failed, status);
-    await sleep(LOOK_MS);
+    if (!status.endsWith('_IN_PROGRESS')) throw rollbackError(failed, status);
+    await sleep(POLL_MS);
   }
 }
 
-const refusalOf = (failed: StackEvent | undefined, status: string): ClientError => {
-  const { LogicalResourceId: part, ResourceStatusReason: reason } = failed ?? {};
-  const why = part === undefined ? `the stack is "${status}"` : `"${part}": ${reason}`;
-  return new ClientError(EXIT.failed, `AWS has taken everything back, because of ${why}`);
+const rollbackError = (failed: StackEvent | undefined, status: string): ClientError => {
+  const { LogicalResourceId: resource, ResourceStatusReason: reason } = failed ?? {};
+  const why = resource === undefined ? `the stack is "${status}"` : `"${resource}": ${reason}`;
+  return new ClientError(EXIT.failed, `CloudFormation rolled back all changes: ${why}`);
 };
 
 async function eventsOf(aws: CloudFormationClient, StackName: string): Promise<StackEvent[]> {

@@ -40,10 +40,10 @@ interface MessageState {
   message?: string;
   lines?: Set<string>;
   said?: string;
-  look?: Look;
+  lastPoll?: Look;
   progress?: Progress | undefined;
   /** Time of the last poll. */
-  askedAt: number;
+  polledAt: number;
 }
 
 interface CurrentStatus {
@@ -59,7 +59,7 @@ const LAG_MS = 60_000;
 export class Board {
   readonly #options: BoardOptions;
   readonly #shown = new Map<string, MessageState>();
-  #remembered: Map<string, Remembered> | undefined;
+  #posted: Map<string, Remembered> | undefined;
   #since: Date | undefined;
 
   constructor(options: BoardOptions) {
@@ -72,7 +72,7 @@ export class Board {
    */
   async look(): Promise<void> {
     const { temporal, onError } = this.#options;
-    const remembered = await this.#recalled();
+    const remembered = await this.#postedMessages();
     const began = new Date();
     const since = (this.#since ??= newestMessageTime(remembered) ?? began);
     const listed = await listOperations(temporal, { since, limit: MAX_OPERATIONS });
@@ -81,9 +81,9 @@ export class Board {
       ({ operation, ended }) => !ended && !known.has(operation),
     );
     let failed = 0;
-    for (const tracked of [...listed.toReversed(), ...(await this.#described(vanished))]) {
+    for (const tracked of [...listed.toReversed(), ...(await this.#describeUnlisted(vanished))]) {
       await this.#show(tracked).catch((error: unknown) => {
-        this.#remembered = undefined; // the message may have been delivered anyway, so reread the channel
+        this.#posted = undefined; // the message may have been delivered anyway, so reread the channel
         if (retryAfter(error) !== undefined || isAbort(error)) throw error;
         failed++;
         onError(`Cannot show "${tracked.id}"`, error);
@@ -92,13 +92,13 @@ export class Board {
     if (failed === 0) this.#since = new Date(began.getTime() - LAG_MS);
   }
 
-  async #recalled(): Promise<Map<string, Remembered>> {
+  async #postedMessages(): Promise<Map<string, Remembered>> {
     const { slack, channelId, botId } = this.#options;
-    return (this.#remembered ??= await recall(slack, channelId, botId));
+    return (this.#posted ??= await recall(slack, channelId, botId));
   }
 
   /** Describes operations that have an open message but are no longer listed, e.g. ended while the bot was down. */
-  async #described(messages: readonly Remembered[]): Promise<TrackedOperation[]> {
+  async #describeUnlisted(messages: readonly Remembered[]): Promise<TrackedOperation[]> {
     const { temporal } = this.#options;
     const all = messages.map(async ({ id, runId, operation }): Promise<TrackedOperation | undefined> => {
       const handle = temporal.workflow.getHandle(id, runId);
@@ -121,12 +121,14 @@ export class Board {
   }
 
   async #show(tracked: TrackedOperation): Promise<void> {
-    const message = (await this.#recalled()).get(tracked.operation);
+    const message = (await this.#postedMessages()).get(tracked.operation);
     if (message?.ended === true) return;
-    const shown = this.#shown.get(tracked.operation) ?? { askedAt: 0 };
+    const shown = this.#shown.get(tracked.operation) ?? { polledAt: 0 };
     this.#shown.set(tracked.operation, shown);
     const ended = tracked.endedAt !== undefined;
-    const status = ended ? await this.#readEnded(tracked, message, shown) : await this.#ask(tracked, shown);
+    const status = ended
+      ? await this.#readEnded(tracked, message, shown)
+      : await this.#pollOpen(tracked, shown);
     if (status === undefined || isQuiet(status.explanation, message)) {
       if (ended) this.#shown.delete(tracked.operation);
       return;
@@ -137,7 +139,7 @@ export class Board {
     const text = JSON.stringify(rendered);
     const ts = message?.ts ?? (await channel.post(rendered, metadata));
     if (message === undefined) {
-      (await this.#recalled()).set(tracked.operation, { ...metadata, ts });
+      (await this.#postedMessages()).set(tracked.operation, { ...metadata, ts });
       shown.lines = new Set();
     } else if (shown.message !== text && !ended) await channel.update(rendered, { ...metadata, ts });
     shown.message = text;
@@ -150,7 +152,7 @@ export class Board {
     if (!ended) return;
     // Mark the message as ended last, so that a restarted bot still posts any missing thread replies.
     await channel.update(rendered, { ...metadata, ts, ended });
-    (await this.#recalled()).set(tracked.operation, { ...metadata, ts, ended });
+    (await this.#postedMessages()).set(tracked.operation, { ...metadata, ts, ended });
     this.#shown.delete(tracked.operation);
   }
 
@@ -158,19 +160,19 @@ export class Board {
    * Returns the status of an open operation. The summary comes from the list. Steps and failures are queried when the
    * summary changes, and periodically.
    */
-  async #ask(tracked: TrackedOperation, shown: MessageState): Promise<CurrentStatus | undefined> {
+  async #pollOpen(tracked: TrackedOperation, shown: MessageState): Promise<CurrentStatus | undefined> {
     const { temporal, stepsMs = STEPS_MS } = this.#options;
     if (tracked.said === undefined) return undefined; // its first workflow task has not run yet
     const summary = JSON.stringify(tracked.said);
     const isIdle = tracked.said.state === 'waiting' || tracked.said.state === 'blocked';
-    const due = shown.askedAt + (isIdle ? stepsMs.waiting : stepsMs.working) <= Date.now();
+    const due = shown.polledAt + (isIdle ? stepsMs.waiting : stepsMs.working) <= Date.now();
     if (due || summary !== shown.said) {
-      shown.askedAt = Date.now();
-      shown.look = await lookAgain(temporal, tracked.id, shown.look, tracked.runId);
-      shown.progress = shown.look.progress ?? shown.progress;
+      shown.polledAt = Date.now();
+      shown.lastPoll = await lookAgain(temporal, tracked.id, shown.lastPoll, tracked.runId);
+      shown.progress = shown.lastPoll.progress ?? shown.progress;
       shown.said = summary;
     }
-    return { explanation: shown.look?.explanation ?? tracked.said, progress: shown.progress };
+    return { explanation: shown.lastPoll?.explanation ?? tracked.said, progress: shown.progress };
   }
 
   /** Sends no query: its version's workers may be gone, and a query would then block the board until it times out. */

@@ -57,8 +57,8 @@ export class SlackBot {
   readonly #options: BotOptions;
   readonly #app: App;
   readonly #stop = new AbortController();
-  #looking: Promise<void> = Promise.resolve();
-  #lookedAt = Date.now();
+  #polling: Promise<void> = Promise.resolve();
+  #refreshedAt = Date.now();
 
   constructor(options: BotOptions) {
     const { session, settings, log } = options;
@@ -68,7 +68,7 @@ export class SlackBot {
       ...(apiUrl === undefined ? {} : { slackApiUrl: apiUrl }),
       logger: slackLogger(log),
     };
-    const receiver = receiverOf(settings.delivery, log, () => Date.now() - this.#lookedAt < STALE_MS);
+    const receiver = receiverOf(settings.delivery, log, () => Date.now() - this.#refreshedAt < STALE_MS);
     this.#options = options;
     this.#app = new App({
       token,
@@ -114,24 +114,24 @@ export class SlackBot {
         log(`error: ${what}: ${error instanceof Error ? error.message : String(error)}`),
       ...(stepsMs === undefined ? {} : { stepsMs }),
     });
-    this.#looking = this.#look(board);
+    this.#polling = this.#poll(board);
     const address = server && 'address' in server ? server.address() : null;
     return typeof address === 'object' && address !== null ? address.port : 0;
   }
 
   async stop(): Promise<void> {
     this.#stop.abort();
-    await this.#looking;
+    await this.#polling;
     await this.#app.stop();
   }
 
-  async #look(board: Board): Promise<void> {
+  async #poll(board: Board): Promise<void> {
     const { signal } = this.#stop;
     const { lookMs = POLL_MS, log } = this.#options;
     while (!signal.aborted) {
       const delayMs = await board.look().then(
         () => {
-          this.#lookedAt = Date.now();
+          this.#refreshedAt = Date.now();
           return lookMs;
         },
         (error: unknown) => {

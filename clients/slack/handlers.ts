@@ -55,13 +55,13 @@ export function installHandlers(app: App, requests: Wishes, channel: string): vo
 /** Each handler acknowledges first, because Slack times out after three seconds, and replies later. */
 class Handlers {
   readonly #app: App;
-  readonly #wishes: Wishes;
+  readonly #requests: Wishes;
   readonly #channel: string;
   readonly #once = new Deduplicator();
 
   constructor(app: App, requests: Wishes, channel: string) {
     this.#app = app;
-    this.#wishes = requests;
+    this.#requests = requests;
     this.#channel = channel;
   }
 
@@ -69,7 +69,7 @@ class Handlers {
     await ack();
     const sender = { user: body.user_id, name: body.user_name, trigger: body.trigger_id };
     await this.#once.do(sender.trigger, async () => {
-      const answer = await this.#wishes.command(body.text, sender).catch(errorReply);
+      const answer = await this.#requests.command(body.text, sender).catch(errorReply);
       await respond({ response_type: 'ephemeral', ...answer } as Parameters<typeof respond>[0]);
     });
   }
@@ -80,7 +80,7 @@ class Handlers {
     const sender = { user: user.id, name: nameOf(user), trigger };
     // Two clicks on one button carry the same value.
     await this.#once.do(`${user.id} ${action.value ?? ''}`, async () => {
-      const answer = await this.#wishes.approved(action.value ?? '', sender).catch(errorReply);
+      const answer = await this.#requests.approved(action.value ?? '', sender).catch(errorReply);
       await respond({ replace_original: true, ...answer } as Parameters<typeof respond>[0]);
     });
   }
@@ -91,7 +91,7 @@ class Handlers {
     await this.#once.do(trigger, async () => {
       try {
         const controlAction = wishSchema.parse(JSON.parse(action.value ?? ''));
-        await this.#wishes.mayControl(controlAction.operation, { user: user.id });
+        await this.#requests.mayControl(controlAction.operation, { user: user.id });
         const form = { ...controlAction, channel: channel?.id ?? '', request: requestId(trigger) };
         await this.#app.client.views.open({ trigger_id: trigger, view: reasonModal(form) as never });
       } catch (error) {
@@ -109,7 +109,7 @@ class Handlers {
     const { user } = body;
     await this.#once.do(`${user.id} ${view.id}`, async () => {
       const sender = { user: user.id, name: nameOf(user) };
-      const answer = await this.#wishes
+      const answer = await this.#requests
         .control(controlAction, reasonOf(view.state), sender)
         .then((text) => ({ text, blocks: [] }), errorReply);
       await this.#app.client.chat.postEphemeral({

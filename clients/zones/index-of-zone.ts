@@ -1,4 +1,4 @@
-/** Which index a new zone has: the one that its file says, or the first that is free. */
+/** Chooses and validates the index of a new zone. */
 import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -10,7 +10,7 @@ import { listManifests } from './manifests.ts';
 
 type Context = Pick<ZonewrightContext, 'name' | 'environment' | 'store'>;
 
-/** @throws {ClientError} when each zone that this account hosts is there */
+/** @throws {ClientError} if every zone index that this account hosts is in use */
 export async function firstFree(context: Context, aws: Pick<AwsClients, 's3'>): Promise<number> {
   const manifests = await listManifests(aws, context.store.bucket);
   const taken = manifests.filter(({ state }) => state !== 'destroyed').map(({ zone }) => zone);
@@ -19,15 +19,15 @@ export async function firstFree(context: Context, aws: Pick<AwsClients, 's3'>): 
   if (free !== undefined) return free;
   throw new ClientError(
     EXIT.refused,
-    `Cannot create a zone in "${context.environment.domain}": none of its ${hosted.length} is free`,
-    { expectation: 'one that is destroyed before; "zonewright zone list" names them' },
+    `Cannot create a zone in "${context.environment.domain}": all ${hosted.length} zone numbers are in use`,
+    { expectation: 'a free zone number; destroy one of the zones in "zonewright zone list" first' },
   );
 }
 
-/** @throws {InvalidInput} where the zone is one that another account hosts */
+/** @throws {InvalidInput} if another account hosts this zone index */
 export function mustBeHosted({ zone: value }: ZoneSpec, { name, environment }: Context, file: string): void {
   const hosted = hostedIndices(environment.zones);
   if (hosted.includes(value)) return;
-  const expected = `one that this account hosts, by "environment.zones" of context "${name}": ${hosted.join(', ')}`;
+  const expected = `a zone that this account hosts, according to "environment.zones" of context "${name}": ${hosted.join(', ')}`;
   throw new InvalidInput(file, [{ path: 'zone', value, expected }]);
 }

@@ -1,4 +1,4 @@
-/** What the world and the account say of the name of a zone that is not there yet. */
+/** Checks a new zone's domain against public DNS and the account's Route 53 hosted zones. */
 import {
   ListHostedZonesCommand,
   ListReusableDelegationSetsCommand,
@@ -24,7 +24,7 @@ import { callerOf } from '../account.ts';
 
 type Aws = Pick<AwsClients, 'route53'>;
 
-/** @throws {InvalidInput} where Route 53 would refuse the zone's hosted zone, or nobody could delegate it */
+/** @throws {InvalidInput} if Route 53 would reject the zone's hosted zone, or no parent domain could delegate to it */
 export async function namingOf(
   context: ZonewrightContext,
   aws: AwsClients,
@@ -56,7 +56,7 @@ async function delegationSetOf({ route53 }: Aws, accountId: string): Promise<Del
   };
 }
 
-/** Asks the world about a zone's name; whoever does not answer keeps nobody from planning. */
+/** Looks up a zone's domain in public DNS. A lookup failure is reported in the result and does not block planning. */
 export async function nameZone(
   settings: DnsSettings | undefined,
   domain: string,
@@ -81,7 +81,7 @@ export async function nameZone(
 }
 
 /**
- * Route 53 refuses two hosted zones that have name servers in common where one contains the other.
+ * Route 53 rejects two hosted zones that share name servers if one domain contains the other.
  * https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHostedZone.html (ConflictingDomainExists)
  */
 async function conflictIssues(
@@ -99,8 +99,8 @@ async function conflictIssues(
     if (!isWithin(other, domain) && !isWithin(domain, other)) return [];
     const expected =
       other === domain
-        ? `no hosted zone of "${domain}" yet: look whose it is, and delete it where nobody needs it`
-        : `none that contains "${domain}" or lies in it, since Route 53 refuses such two: give "${other}" a hosted zone with name servers of its own, made without a delegation set`;
+        ? `no existing hosted zone for "${domain}": find out who owns it, and delete it if it is unused`
+        : `no parent or subdomain of "${domain}", because Route 53 rejects overlapping hosted zones in one delegation set: recreate "${other}" without a delegation set, so that it has its own name servers`;
     return [
       {
         path: `hosted zones of delegation set ${set.id}`,
@@ -114,10 +114,10 @@ async function conflictIssues(
 const isWithin = (inner: string, outer: string): boolean => inner === outer || inner.endsWith(`.${outer}`);
 
 /**
- * What the domain above must say of each zone that this account hosts. Its zones have the same name servers, whichever of
- * them there are.
+ * Lists the NS records that the parent domain needs for each zone that this account hosts. All these zones use the same
+ * name servers, whether or not they exist yet.
  *
- * @throws {ClientError} while the account has no delegation set
+ * @throws {ClientError} if the account has no delegation set yet
  */
 export async function delegations(context: ZonewrightContext, aws: Pick<AwsClients, 'route53' | 'sts'>) {
   const { accountId } = await callerOf(aws);
@@ -125,7 +125,7 @@ export async function delegations(context: ZonewrightContext, aws: Pick<AwsClien
   if (delegationSet === null) {
     throw new ClientError(
       EXIT.refused,
-      `Cannot name records: account ${accountId} has no delegation set yet`,
+      `Cannot list the NS records: account ${accountId} has no delegation set yet`,
       {
         expectation: `a first zone, or "aws route53 create-reusable-delegation-set --caller-reference ${delegationSetReference(accountId)}"`,
       },
