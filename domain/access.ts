@@ -1,11 +1,13 @@
-/** People who enter zones: who they are, what they may do there, and what lets them in. */
+/** User access to zones: identities, permission levels, and the short-lived certificates (a "pass") that users get. */
 import { z } from 'zod';
 
-/** What somebody may do in a zone: the ClusterRole of this name. Who may do everything may also do so on its machines. */
+/**
+ * Permission levels, each named after the ClusterRole that it grants. `cluster-admin` also gets a shell on machines.
+ */
 export const MAY = ['cluster-admin', 'edit', 'view'] as const;
 export type May = (typeof MAY)[number];
 
-/** Group of a person's certificate; bound to the ClusterRole by the first director. */
+/** The group in a user's client certificate. The first director binds it to the ClusterRole. */
 export const groupOf = (may: May): string => `zonewright:${may}`;
 
 export const peopleSchema = z.record(
@@ -13,46 +15,53 @@ export const peopleSchema = z.record(
   z.strictObject({
     aws: z
       .string()
-      .regex(/^arn:[\w-]+:(iam|sts)::\d{12}:[^*?\s]+$/, 'the ARN that "aws sts get-caller-identity" answers'),
-    may: z.enum(MAY),
+      .regex(/^arn:[\w-]+:(iam|sts)::\d{12}:[^*?\s]+$/, 'the ARN that "aws sts get-caller-identity" prints')
+      .meta({
+        description:
+          'The ARN of the user, as "aws sts get-caller-identity" prints it. Wildcards are not allowed.',
+      }),
+    may: z.enum(MAY).meta({
+      description:
+        'The Kubernetes ClusterRole that the user gets. Only "cluster-admin" can also open a shell on machines.',
+    }),
   }),
 );
 export type People = z.output<typeof peopleSchema>;
 
-/** Header by which a proof says what it is a proof for. */
+/** The signed header that binds an STS request to one zone and one public key. */
 export const PROVES = 'x-zonewright-proves';
 
 export const accessRequestSchema = z.strictObject({
   zone: z.string().regex(/^zone\d\d$/, 'the name of a zone, e.g. "zone03"'),
-  /** RSA, PEM; its other half stays with the person. */
+  /** RSA, in PEM format. The private key stays with the user. */
   publicKey: z.string().max(2_000),
   /**
-   * Headers of a signed request to STS, `GetCallerIdentity`: whoever sends it hears who signed it. One of them is signed over
-   * zone and key, so that who reads it here can do nothing with it.
+   * Headers of a signed STS `GetCallerIdentity` request. Sending it to STS reveals who signed it. The signature covers
+   * the zone and the public key, so the headers cannot be reused for another key.
    */
   proof: z.record(z.string().max(100), z.string().max(4_000)),
 });
 export type AccessRequest = z.output<typeof accessRequestSchema>;
 
-/** What a proof is signed over. */
+/** The text that the signed STS request is bound to. */
 export const provenText = ({ zone, publicKey }: Omit<AccessRequest, 'proof'>): string =>
   `${zone}\n${publicKey}`;
 
-/** What lets a person into a zone for an hour, with the key that it was asked for. Nothing in it is secret. */
+/** Certificates for the requested public key, which give a user access to a zone for one hour. None is secret. */
 export interface Pass {
   readonly person: string;
   readonly may: May;
   /** ISO 8601. */
   readonly expiresAt: string;
-  /** For the API server, and the authority that it is known by; PEM. */
+  /** The client certificate for the API server, and the CA that verifies the server, in PEM format. */
   readonly certificate: string;
   readonly authority: string;
-  /** For SSH, and the authority that machines are known by; each a line as OpenSSH has them. */
+  /** The SSH user certificate, and the CA that verifies host keys, each as one line in OpenSSH format. */
   readonly sshCertificate: string;
   readonly sshAuthority: string;
 }
 
-/** What is written down of each pass, before anybody has it. */
+/** The audit record of a pass. It is written before the pass is returned. */
 export interface PassRecord extends Pick<Pass, 'person' | 'may' | 'expiresAt'> {
   readonly format: 1;
   readonly zone: string;

@@ -1,7 +1,7 @@
 /**
- * The agents that run on machines of a zone beside Kubernetes and etcd. From a row follow the agent's program in the
- * bundle, its unit and system user in the image, its certificates, its user of the discovery etcd, its part of
- * `machine.json`, and that the join starts it.
+ * The agents that run on a zone's machines besides Kubernetes and etcd. Each entry defines the agent's program in the
+ * bundle, its systemd unit and system user in the image, its certificates, its user in the discovery etcd and its
+ * section of `machine.json`. The join agent starts the others from this table.
  */
 import { type Agent, type AgentCertificate, node } from './machines/agent.ts';
 import { credentials } from './machines/credentials.ts';
@@ -17,7 +17,7 @@ import { zoneWorker } from './machines/zone-worker.ts';
 import { nodeUser, projectorUser, routerUser, type DiscoveryUser } from './discovery/access.ts';
 import { nodeName } from './pki/facts.ts';
 
-const inDiscovery = (user: DiscoveryUser): AgentCertificate => ({
+const discoveryCertificate = (user: DiscoveryUser): AgentCertificate => ({
   authority: 'discovery',
   commonName: user.name,
   user,
@@ -63,7 +63,9 @@ export const AGENTS = {
   presence: {
     on: ['worker'],
     program: 'agents/presence.ts',
-    certificates: { 'discovery-node': (host) => inDiscovery(nodeUser(nodeName(host), host.isRouting)) },
+    certificates: {
+      'discovery-node': (host) => discoveryCertificate(nodeUser(nodeName(host), host.isRouting)),
+    },
     unit: {
       description: "Presence of this node's service instances",
       after: ['kubelet.service'],
@@ -88,8 +90,8 @@ export const AGENTS = {
     program: 'agents/border.ts',
     user: { name: 'zonewright-router', description: 'Projector and router agent' },
     certificates: {
-      'discovery-projector': ({ instanceId }) => inDiscovery(projectorUser(instanceId)),
-      'discovery-router': ({ instanceId }) => inDiscovery(routerUser(instanceId)),
+      'discovery-projector': ({ instanceId }) => discoveryCertificate(projectorUser(instanceId)),
+      'discovery-router': ({ instanceId }) => discoveryCertificate(routerUser(instanceId)),
     },
     unit: {
       name: 'border-agent',

@@ -1,4 +1,4 @@
-/** What the cluster of a zone says of itself at one moment, for people. */
+/** A snapshot of the health of a zone's Kubernetes cluster, for display. */
 import { NUMBER_LABEL } from './discovery/values.ts';
 import { instancesText } from './services/state/instances.ts';
 import { hasEnded, type PodView } from './zone/kubernetes/pods.ts';
@@ -11,29 +11,29 @@ export interface CarriedInstance {
   readonly ready: boolean;
 }
 
-/** A node as Kubernetes has it. */
+/** The status of a Kubernetes node. */
 export interface NodeState {
   readonly node: string;
-  /** Machine that it is of. */
+  /** The id of its EC2 instance. */
   readonly instanceId: string;
-  /** Why it is not ready, in the kubelet's words; absent when it is. */
+  /** The kubelet's reason why the node is not ready; absent if it is ready. */
   readonly unready?: string;
-  /** True when it takes no new pods. */
+  /** True if no new pods are scheduled on it. */
   readonly cordoned: boolean;
-  /** How many pods it carries; those that have ended do not count. */
+  /** The number of pods on it, not counting those that have terminated. */
   readonly pods: number;
   readonly instances: readonly CarriedInstance[];
 }
 
 export interface ClusterState {
   readonly nodes?: readonly NodeState[];
-  /** Why nobody can tell of the nodes. */
+  /** Why the nodes could not be listed. */
   readonly nodesUnseen?: string;
-  /** What of etcd, the control plane and the routers is not as it should be, a sentence each. */
+  /** Problems with etcd, the control plane and the routers, one sentence each. */
   readonly problems: readonly string[];
 }
 
-/** All that is not as it should be, a sentence each. */
+/** All problems of the cluster and its nodes, one sentence each. */
 export const clusterProblems = ({ nodes = [], nodesUnseen, problems }: ClusterState): readonly string[] => [
   ...problems,
   ...(nodesUnseen === undefined || problems.includes(nodesUnseen) ? [] : [`nodes: ${nodesUnseen}`]),
@@ -43,31 +43,36 @@ export const clusterProblems = ({ nodes = [], nodesUnseen, problems }: ClusterSt
   ]),
 ];
 
-/** What a node carries. */
+/** Counts the running pods of a node and lists its service instances. */
 export function carriedBy(pods: readonly PodView[]): Pick<NodeState, 'pods' | 'instances'> {
-  const living = pods.filter((pod) => !hasEnded(pod));
-  const instances = living.flatMap(({ service, labels, ready }) => {
+  const running = pods.filter((pod) => !hasEnded(pod));
+  const instances = running.flatMap(({ service, labels, ready }) => {
     if (service === undefined) return [];
     const instance = instancesText(service, { first: Number(labels[NUMBER_LABEL]), count: 1 });
     return [{ service, instance, ready }];
   });
   const byName = new Intl.Collator('en', { numeric: true });
   return {
-    pods: living.length,
+    pods: running.length,
     instances: instances.toSorted((a, b) => byName.compare(a.instance, b.instance)),
   };
 }
 
-/** Who looks again and again asks only for what is ill: all of a large zone would fill a history. */
+/**
+ * Callers that poll ask only for unhealthy nodes: listing all nodes of a large zone would fill the workflow history.
+ */
 export interface Wanted {
   readonly onlyIll?: boolean;
 }
 
-const MOST_ILL = 10;
+const MAX_UNHEALTHY = 10;
 
-/** The first nodes of which `clusterProblems` has something to say. */
+/** The first few nodes that are not ready or have an instance that is not ready. */
 export const illNodes = (nodes: readonly NodeState[]): NodeState[] =>
   nodes
-    .map((one) => ({ ...one, instances: one.instances.filter(({ ready }) => !ready).slice(0, MOST_ILL) }))
+    .map((one) => ({
+      ...one,
+      instances: one.instances.filter(({ ready }) => !ready).slice(0, MAX_UNHEALTHY),
+    }))
     .filter(({ unready, instances }) => unready !== undefined || instances.length > 0)
-    .slice(0, MOST_ILL);
+    .slice(0, MAX_UNHEALTHY);

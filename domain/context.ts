@@ -1,4 +1,4 @@
-/** A context: what a process must know to reach an environment. People write them as files, the sandbox its own. */
+/** The context file: how a process connects to an environment. Users write it; the sandbox generates its own. */
 import { z } from 'zod';
 import { peopleSchema } from './access.ts';
 import { deprecatedTemporalKeys } from './deprecated-keys.ts';
@@ -24,125 +24,171 @@ const bucket = text(
   /^(?!.*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
   'an S3 bucket name: 3 to 63 lower-case letters, digits, dots and dashes, without "s3://"',
 );
-/** Of this computer. */
-const OWN = /^(127\.[\d.]+|localhost|\[::1\]):/;
+/** Matches a loopback address with a port. */
+const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\]):/;
 const file = z.string().min(1, 'path of a PEM file');
 
 export const contextSchema = z.strictObject({
   temporal: z
     .strictObject({
-      address: hostAndPort,
-      namespace: z.string().regex(/^\S(.*\S)?$/, 'the name of a Temporal namespace'),
+      address: hostAndPort.meta({ description: 'The Temporal frontend, as host:port.' }),
+      namespace: z
+        .string()
+        .regex(/^\S(.*\S)?$/, 'the name of a Temporal namespace')
+        .meta({ description: 'The Temporal namespace in which operations run.' }),
       ui: webUrl('https://temporal.example.com').exactOptional().meta({
-        description: 'The Temporal UI, for links to operations; absent where people cannot reach one.',
+        description: 'The URL of the Temporal UI, used in links to operations. Default: no links.',
       }),
       tls: z
-        .strictObject({ serverName: z.string(), caFile: file, certFile: file, keyFile: file })
+        .strictObject({
+          serverName: z.string().meta({
+            description: "The name expected in the server's certificate. Default: the host of the address.",
+          }),
+          caFile: file.meta({
+            description:
+              "PEM file of the CA that verifies the server. Default: the public CAs and the system's trust store.",
+          }),
+          certFile: file.meta({
+            description: 'PEM file of the client certificate, for mutual TLS. Default: none.',
+          }),
+          keyFile: file.meta({
+            description: "PEM file of the client certificate's private key. Default: none.",
+          }),
+        })
         .partial()
         .exactOptional()
         .meta({
           description:
-            'Files are read when the connection is made; "{}" means TLS with the authorities that everybody knows, and the system\'s.',
+            'Connect with TLS. "{}" trusts the public CAs and the system\'s trust store. Files are read when a connection is opened. Required unless the address is a loopback address or "plaintext" is set.',
         }),
       apiKeyFile: z.string().min(1, 'path of a file with an API key').exactOptional().meta({
-        description: 'The key by which Temporal Cloud knows whoever uses this context; it wants "tls", too.',
+        description: 'A file that holds a Temporal Cloud API key. Requires "tls". Default: no API key.',
       }),
       plaintext: z.literal(true, { error: 'true or false' }).exactOptional().meta({
         description:
-          "Without TLS, also to another computer: for networks that are nobody else's, as in docker-compose.yml.",
+          'Allow connecting to another host without TLS. Use it only on a private network, as in docker-compose.yml. Default: false.',
       }),
       ...deprecatedTemporalKeys(hostAndPort),
     })
     .superRefine(({ address, tls, apiKeyFile, plaintext }, context) => {
       const expected = (message: string) => context.addIssue({ code: 'custom', path: ['tls'], message });
       if (tls === undefined && apiKeyFile !== undefined)
-        expected('"{}" at least: a key is sent to nobody in clear');
-      else if (tls === undefined && plaintext !== true && !OWN.test(address))
+        expected('"{}" at least: an API key is never sent without TLS');
+      else if (tls === undefined && plaintext !== true && !LOOPBACK.test(address))
         expected(
-          '"{}" at least: whoever reaches Temporal can do anything. On a private network, "temporal.plaintext: true" allows it without TLS',
+          '"{}" at least: access to Temporal gives full control of the zones. On a private network, "temporal.plaintext: true" allows connecting without TLS',
         );
-    }),
+    })
+    .meta({ description: 'How to connect to Temporal.' }),
   zoneProxy: z
     .strictObject({
-      address: hostAndPort.meta({ description: 'The proxy as borders of zones reach it.' }),
-      listen: endpointFrom(0).meta({ description: 'Where "node workers/zone-proxy.ts" listens.' }),
-      certFile: file,
-      keyFile: file,
+      address: hostAndPort.meta({ description: 'The host:port at which borders reach the proxy.' }),
+      listen: endpointFrom(0).meta({
+        description: 'The host:port on which the proxy listens. Port 0 picks any free port.',
+      }),
+      certFile: file.meta({ description: "PEM file of the proxy's server certificate." }),
+      keyFile: file.meta({ description: "PEM file of the server certificate's private key." }),
       caFile: file.exactOptional().meta({
         description:
-          'What borders know its certificate by; absent where the authorities that everybody knows do.',
+          "PEM file of the CA with which borders verify the proxy's certificate. Default: the public CAs.",
       }),
     })
     .exactOptional()
     .meta({
       description:
-        'Where the workers of zones reach Temporal, each with the certificate of its border. Without it they dial Temporal itself, which must know those.',
+        "The proxy (workers/zone-proxy.ts) through which each zone's Temporal worker reaches Temporal, authenticated by its border's certificate. Default: borders connect directly, so Temporal must trust their certificates.",
     }),
-  aws: z.strictObject({
-    region: z.string().regex(REGION, 'an AWS region, e.g. "eu-central-1"'),
-    profile: z.string().min(1).exactOptional(),
-    permissionsBoundary: z
-      .string()
-      .regex(/^arn:/, 'the ARN of a policy')
-      .exactOptional()
-      .meta({ description: 'What roles of machines may at most: see "zonewright aws policy --host zone".' }),
-    roles: z
-      .partialRecord(z.enum(WORKER_ROLES), z.string().regex(/^arn:/, 'the ARN of a role'))
-      .exactOptional()
-      .meta({
-        description:
-          'Roles that workers take on, by host, where their computers have none of their own that may do the work.',
+  aws: z
+    .strictObject({
+      region: z
+        .string()
+        .regex(REGION, 'an AWS region, e.g. "eu-central-1"')
+        .meta({ description: 'The AWS region of the environment, in any partition.' }),
+      profile: z.string().min(1).exactOptional().meta({
+        description: "A profile in the AWS config files. Default: the AWS SDK's default credential chain.",
       }),
-    endpoint: webUrl('https://aws.example.com').exactOptional(),
-    credentials: z
-      .strictObject({ accessKeyId: z.string().min(1), secretAccessKey: z.string().min(1) })
-      .exactOptional()
-      .meta({
+      permissionsBoundary: z.string().regex(/^arn:/, 'the ARN of a policy').exactOptional().meta({
         description:
-          "For the sandbox, whose keys open nothing else; other contexts name a profile or rely on the machine's role.",
+          'The ARN of the permissions boundary to attach to every IAM role that zonewright creates. "zonewright aws policy --host zone" prints the policy. Default: none.',
       }),
-  }),
-  store: z.strictObject({ bucket }),
-  environment: z.strictObject({
-    name: z.string().min(1),
-    domain: domainName,
-    names: z.array(z.string().min(1)).exactOptional().meta({
+      roles: z
+        .partialRecord(z.enum(WORKER_ROLES), z.string().regex(/^arn:/, 'the ARN of a role'))
+        .exactOptional()
+        .meta({
+          description:
+            'The ARN of the IAM role that each worker assumes, by worker: aws, pki, keeper or zone-proxy. Default: a worker uses the credentials that it was started with, such as its instance profile.',
+        }),
+      endpoint: webUrl('https://aws.example.com').exactOptional().meta({
+        description: "One URL for all AWS services, as the sandbox needs. Default: AWS's regional endpoints.",
+      }),
+      credentials: z
+        .strictObject({
+          accessKeyId: z.string().min(1).meta({ description: 'The access key id.' }),
+          secretAccessKey: z.string().min(1).meta({ description: 'The secret access key.' }),
+        })
+        .exactOptional()
+        .meta({
+          description:
+            'Static credentials, meant for the sandbox, whose keys are valid nowhere else. For a real account, use "profile" or an instance profile.',
+        }),
+    })
+    .meta({ description: 'How to connect to AWS.' }),
+  store: z
+    .strictObject({ bucket: bucket.meta({ description: 'The name of the S3 bucket, without "s3://".' }) })
+    .meta({
       description:
-        'Names that lead to the promoted zone beside "*.<domain>": the domain itself, or names below it.',
+        'The zone store: the S3 bucket that holds zone manifests, certificates, secrets, backups and operation records.',
     }),
-    zones: z
-      .union([z.enum(['odd', 'even']), z.array(zoneNumber).min(1)], {
-        error: `"odd", "even", or a list of whole numbers from 0 to ${ZONES - 1}`,
-      })
-      .exactOptional()
-      .meta({
+  environment: z
+    .strictObject({
+      name: z.string().min(1).meta({ description: 'The name of the environment, such as "prod".' }),
+      domain: domainName.meta({
         description:
-          'Indices of the zones that this account hosts, where several accounts share an environment. All without it.',
+          'The DNS domain of the environment. Each zone gets a subdomain, such as "zone03.<domain>".',
       }),
-  }),
+      names: z.array(z.string().min(1)).exactOptional().meta({
+        description:
+          'DNS names that point at the promoted zone in addition to "*.<domain>": the domain itself, or names below it. Default: none.',
+      }),
+      zones: z
+        .union([z.enum(['odd', 'even']), z.array(zoneNumber).min(1)], {
+          error: `"odd", "even", or a list of whole numbers from 0 to ${ZONES - 1}`,
+        })
+        .exactOptional()
+        .meta({
+          description:
+            'The zone numbers that this AWS account hosts, if several accounts share the environment: "odd", "even" or a list. Default: all.',
+        }),
+    })
+    .meta({ description: 'The environment: a group of zones that share a DNS domain.' }),
   people: peopleSchema.exactOptional().meta({
     description:
-      'Who may enter zones, by name: nobody else. The worker that signs goes by its own context, whatever others say.',
+      'The users who can get kubectl or SSH access to zones, by name. Only the context of the "pki" worker, which signs their certificates, counts. Default: none.',
   }),
   sourceImage: z.string().min(3).exactOptional().meta({
-    description: 'The AMI of recipes that name none: its id, the name of one of this account, or owner/name.',
+    description:
+      'The source AMI for recipes that name none: an AMI id, the name of an image in this account, or owner/name. Default: the official Debian 12 image.',
   }),
   prices: z.string().min(1, 'path of a price list').exactOptional().meta({
-    description: 'The price list that costs in plans are reckoned with, instead of clients/prices.yaml.',
+    description:
+      'The price list file for the cost estimates in plans. Default: the built-in clients/prices.yaml.',
   }),
   dns: z
-    .strictObject({ resolvers: z.array(z.ipv4()).min(1) })
+    .strictObject({
+      resolvers: z.array(z.ipv4()).min(1).meta({ description: 'IPv4 addresses of recursive DNS resolvers.' }),
+    })
     .exactOptional()
     .meta({
-      description: "Name servers to ask about delegation, where the computer's own resolver cannot see them.",
+      description:
+        "The DNS resolvers used to check delegation, if the system's resolver cannot see the domain. Default: the system's resolver.",
     }),
 });
 
 export type ContextFile = z.output<typeof contextSchema>;
 
-/** Folder of the sandbox that a process with this environment talks about. */
+/** The sandbox's home directory, given a process's environment variables. */
 export const sandboxHomeIn = (env: Readonly<Record<string, string | undefined>>): string =>
   env['ZONEWRIGHT_SANDBOX_HOME'] ?? '/var/lib/zonewright/sandbox';
 
-/** The context that a sandbox leaves in its home while it is up, readable by its owner only. */
+/** The context file that a running sandbox keeps in its home directory, readable by its owner only. */
 export const sandboxContextFile = (home: string): string => `${home}/context.json`;

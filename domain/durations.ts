@@ -1,13 +1,16 @@
-/** Milliseconds. */
+/** Durations, in milliseconds: constants, formatting and the polling interval. */
 export const MINUTE = 60_000;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
 export const YEAR = 365 * DAY;
 
-/** Longer durations are cut to this. It is the limit of Temporal's timers, and a date that far away can still be printed. */
+/**
+ * Longer durations are cut to this. It is the limit of Temporal's timers, and a date that far away can still be
+ * printed.
+ */
 export const LONGEST_MS = 100 * YEAR;
 
-/** As a person reads it: seconds under two minutes, days from two on. */
+/** Formats a duration for display: in seconds below two minutes, in days from two days. */
 export function duration(ms: number): string {
   if (ms < 2 * MINUTE) return `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`;
   const seconds = Math.round(ms / 1000);

@@ -1,13 +1,16 @@
 import { z } from 'zod';
 
-/** `environment.json` in the zone store: which zone the names of the environment lead to. Fields are added, never repurposed. */
+/**
+ * `environment.json` in the zone store: the zone that the environment's DNS records point at. Fields are never
+ * repurposed.
+ */
 export const environmentRecordSchema = z.object({
   format: z.literal(1),
-  /** The zone that was promoted last; absent where the names lead to none. */
+  /** The zone that was promoted last; absent if the records point at no zone. */
   promoted: z.string().min(1).optional(),
-  /** Where its names lead to several zones: how much of those who come to each, percent. */
+  /** The percentage of DNS traffic per zone, if the records point at several. */
   shares: z.record(z.string(), z.number()).optional(),
-  /** A promotion that has begun and not ended: names may lead to this zone, too. */
+  /** A promotion in progress. Records may already point at this zone. */
   promotion: z.object({ zone: z.string().min(1), operation: z.string().min(1) }).optional(),
   updatedAt: z.iso.datetime(),
 });
@@ -15,11 +18,11 @@ export type EnvironmentRecord = z.output<typeof environmentRecordSchema>;
 
 export const ENVIRONMENT_KEY = 'environment.json';
 
-/** Why a zone must stay as far as the names of its environment are concerned; nothing where it may go. */
+/** Why a zone cannot be destroyed while the environment's DNS records point at it; `undefined` if they do not. */
 export function leadsTo(zone: string, record: EnvironmentRecord | undefined): string | undefined {
-  if (record?.promoted === zone) return 'it is the promoted one: the names of the environment lead to it';
+  if (record?.promoted === zone) return "it is the promoted zone: the environment's DNS records point at it";
   const share = record?.shares?.[zone];
-  if (share !== undefined) return `names of the environment lead to it, for ${share} % of those who come`;
+  if (share !== undefined) return `the environment's DNS records send ${share} % of traffic to it`;
   if (record?.promotion?.zone !== zone) return undefined;
-  return `names of the environment may lead to it, since "${record.promotion.operation}" began to promote it`;
+  return `the environment's DNS records may point at it, because "${record.promotion.operation}" began to promote it`;
 }

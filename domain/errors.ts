@@ -4,37 +4,37 @@ import { redactUrls, redactValue } from './text/url-credentials.ts';
 
 /**
  * Every failure that zonewright itself raises. Callers switch on `type`, never on the message.
- * Messages say the action and the quoted thing; the cause is chained, not repeated.
+ * A message names the action and quotes its object. The cause is chained, not repeated.
  */
 export type FailureType = keyof typeof FAILURES;
 
-/** Whether trying the same thing again can help. An activity maps each error to one of these. */
+/** The failure types, and whether a retry can help. Activities map every error to one of these. */
 export const FAILURES = {
-  /** The person's input is wrong; nothing was started. */
+  /** The user's input is invalid; nothing was started. */
   InvalidInput: { retryable: false },
-  /** What is waited for has not happened; asks to be tried again. Never the fault of anybody. */
+  /** A polled condition is not met yet. This requests a retry and is not a fault. */
   NotYet: { retryable: true },
-  /** Something carries our tags or name but is not what we planned: neither adopted nor deleted. */
+  /** A resource has our tags or name but does not match the plan. It is neither adopted nor deleted. */
   ForeignResource: { retryable: false },
-  /** The cloud refuses and will refuse again: permissions, quotas, parameters. */
+  /** The cloud rejected the request permanently: permissions, quotas or parameters. */
   CloudRefused: { retryable: false },
-  /** The cloud could not answer: throttling, time-outs, 5xx, connection lost. */
+  /** A transient cloud failure: throttling, a timeout, a 5xx response or a lost connection. */
   CloudUnavailable: { retryable: true },
-  /** Another operation or person stands in the way. */
+  /** The request conflicts with another operation or user. */
   Conflict: { retryable: false },
-  /** The operation has lost its lease on the zone: somebody else may be at work there. */
+  /** The operation has lost its lease on the zone, and another operation may hold it. */
   Fenced: { retryable: false },
   /** The machine reported that its own script failed. */
   MachineFailed: { retryable: false },
-  /** What was made came out broken, and stays so: a retry makes another. */
+  /** A created resource is permanently unusable. Retrying the step creates a new one. */
   Broken: { retryable: false },
-  /** What was waited for did not happen in time; the message has the last reason. Nobody said no. */
+  /** A wait timed out without a negative result. The message has the last reason. */
   GaveUp: { retryable: false },
-  /** A gate or a proof said no. */
+  /** A health check, a metric gate or a backup proof failed. */
   GateFailed: { retryable: false },
-  /** A person or a deadline said no. */
+  /** A user declined, or the deadline for an answer passed. */
   Declined: { retryable: false },
-  /** The operation was aborted by a person. */
+  /** A user aborted the operation. */
   Aborted: { retryable: false },
   /** Undo could not finish; the message names what is left. */
   Leftover: { retryable: false },
@@ -58,14 +58,17 @@ export class ZonewrightError extends Error {
   }
 }
 
-/** One thing that is wrong with what a person gave. */
+/** One problem with user input. */
 export interface InputIssue {
   /** Where, e.g. `examples/zone.yaml: workers[0].count`. */
   readonly path: string;
   readonly value: unknown;
-  /** The value as the user typed it, where parsing changed it (`1.30` is read as 1.3). Messages show this instead of `value`. */
+  /**
+   * The value as the user typed it, where parsing changed it (`1.30` is read as 1.3). Messages show this instead of
+   * `value`.
+   */
   readonly source?: string;
-  /** What would have been right, e.g. `a whole number from 1 to 100`. */
+  /** What a valid value looks like, e.g. `a whole number from 1 to 100`. */
   readonly expected: string;
 }
 
@@ -80,7 +83,7 @@ export class InvalidInput extends ZonewrightError {
   }
 }
 
-/** Thrown by a wait: try again in `nextDelayMs`, or later where it has lasted long already. */
+/** Thrown by a polling activity to be retried after `nextDelayMs`. Long waits back off further. */
 export class NotYet extends ZonewrightError {
   readonly nextDelayMs: number;
 
@@ -99,7 +102,7 @@ const withoutSecrets = (issue: InputIssue): InputIssue => ({
   expected: redactUrls(issue.expected),
 });
 
-/** What a screen holds, however much is wrong and however long it is; `issues` has all of it. */
+/** Keeps the message to one screen. `issues` has the complete list. */
 const LONGEST_MESSAGE = 2_000;
 
 function messageOf(what: string, issues: readonly InputIssue[]): string {

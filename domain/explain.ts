@@ -4,18 +4,18 @@ import { zoneFileLines, type DnsRecord } from './resources/dns-records.ts';
 import type { OperationState } from './operations/states.ts';
 import { escapeMarkdown } from './text/markdown.ts';
 
-/** Something that an operation waits for, as `explain` says it. Times are ISO 8601, UTC. */
+/** Something that an operation is waiting for. Times are ISO 8601, UTC. */
 export interface Wait {
   readonly what: string;
   readonly since: string;
   readonly until?: string;
   /** What happens at `until`. */
   readonly then?: string;
-  /** DNS records that somebody has to add until then. */
+  /** DNS records that the user must add before then. */
   readonly toAdd?: readonly DnsRecord[];
 }
 
-/** What an operation asks a person. */
+/** A question from an operation to the user. */
 export interface Question {
   readonly id: string;
   readonly text: string;
@@ -29,7 +29,7 @@ export interface Decision {
   readonly question: string;
   readonly choice: string;
   readonly actor: string;
-  /** How the actor is called, where the actor is an id. */
+  /** The actor's display name, if the actor is an id. */
   readonly actorName?: string;
   readonly reason: string;
   readonly at: string;
@@ -41,33 +41,33 @@ export interface StepView {
   readonly state: 'waiting' | 'running' | 'done' | 'failed' | 'undoing' | 'undone' | 'left';
   readonly startedAt?: string;
   readonly endedAt?: string;
-  /** Id of what the step made. */
+  /** The id of the resource that the step created. */
   readonly made?: string;
   readonly error?: string;
 }
 
-/** An activity that has failed and is tried again by itself. */
+/** An activity that has failed and is being retried automatically. */
 export interface Retry {
-  /** As Temporal calls it: `vpc.create`. */
+  /** The Temporal activity type, such as `vpc.create`. */
   readonly activity: string;
-  /** Which attempt is under way, or comes next. */
+  /** The number of the current or next attempt. */
   readonly attempt: number;
-  /** Why the last one failed: type and message. */
+  /** The type and message of the last failure. */
   readonly type: string;
   readonly error: string;
-  /** When it was asked for, and until when it is tried, where that is limited. */
+  /** When the activity was scheduled, and its deadline if it has one. */
   readonly since?: string;
   readonly until?: string;
-  /** When it is tried again; absent while it is tried. */
+  /** The time of the next attempt; absent while an attempt is running. */
   readonly next?: string;
 }
 
-/** Answer of the query `explain`: why it waits, since and until when, what then, what a person can do. */
+/** The result of the `explain` query: what the operation waits for, until when, and what the user can do. */
 export interface Explanation {
   readonly operation: string;
   readonly type: string;
   readonly actor: string;
-  /** How the actor is called, where the actor is an id. */
+  /** The actor's display name, if the actor is an id. */
   readonly actorName?: string;
   readonly reason: string;
   readonly zone?: string;
@@ -75,9 +75,9 @@ export interface Explanation {
   readonly state: OperationState;
   readonly headline: string;
   readonly waits: readonly Wait[];
-  /** How far what it waits for says that it is; only a client that asks Temporal learns that. */
+  /** Progress reported by running activities. The client adds it from Temporal. */
   readonly progress?: readonly string[];
-  /** What of it fails at this moment and is tried again; likewise. */
+  /** Activities that are being retried. The client adds them from Temporal. */
   readonly retries?: readonly Retry[];
   readonly question?: Question;
   readonly paused?: {
@@ -86,20 +86,20 @@ export interface Explanation {
     readonly since: string;
     readonly reason: string;
   };
-  /** Why it can be aborted no more; absent as long as an abort undoes everything. */
+  /** Why the operation can no longer be aborted; absent before its commit point. */
   readonly noReturn?: string;
   readonly youCan: readonly string[];
   readonly decisions: readonly Decision[];
 }
 
-/** Answer of the query `progress`. */
+/** The result of the `progress` query. */
 export interface Progress {
   readonly state: OperationState;
   readonly startedAt: string;
   readonly steps: readonly StepView[];
 }
 
-/** What a run of an operation leaves of its account, for the next run to go on with. */
+/** The status that one run of an operation passes to the next at continue-as-new. */
 export interface Past {
   readonly steps: readonly StepView[];
   readonly decisions: readonly Decision[];
@@ -141,15 +141,15 @@ export function explanationText(
       `- paused by ${escape(pausedBy(paused))} at ${paused.since}${paused.reason ? `: ${escape(paused.reason)}` : ''}`,
     );
   if (question) {
-    // The headline may have its text already; the Temporal UI shows but the first lines.
+    // The Temporal UI shows only the first lines, so do not repeat the question if the headline has it.
     const text = explanation.headline.includes(question.text) ? '' : `asks: ${escape(question.text)} — `;
     lines.push(
-      `- ${text}answers: ${question.choices.join(', ')}; without one at ${question.deadline}: ${question.default}`,
+      `- ${text}answers: ${question.choices.join(', ')}; default at ${question.deadline}: ${question.default}`,
     );
   }
   if (explanation.noReturn !== undefined)
     lines.push(`- cannot be aborted any more: ${escape(explanation.noReturn)}`);
   if (explanation.youCan.length > 0) lines.push(`- you can: ${explanation.youCan.join(', ')}`);
-  // The Temporal UI runs lines together that no empty one parts.
+  // Markdown joins lines unless a blank line separates them.
   return lines.join('\n\n');
 }

@@ -1,6 +1,7 @@
+/** Canonical JSON, for hashing and comparing plain data. */
 import { Sha256 } from '@aws-crypto/sha256-js';
 
-/** JSON with sorted keys and without undefined: equal data, equal text. */
+/** JSON with sorted keys and without `undefined`, so that equal data gives equal text. */
 export function canonicalJson(value: unknown): string {
   return JSON.stringify(value, (_key, item: unknown) =>
     typeof item === 'object' && item !== null && !Array.isArray(item)

@@ -7,7 +7,7 @@ import type { OperationInput } from './operations/row.ts';
 import { servicesOperations } from './operations/services.ts';
 import { zoneOperations } from './operations/zone.ts';
 
-/** Every operation, under the workflow type that people see in the Temporal UI. */
+/** Every operation, by its workflow type. */
 export const operations = {
   ...imageOperations,
   ...zoneOperations,
@@ -19,19 +19,19 @@ export const operations = {
 
 export type OperationType = keyof typeof operations;
 
-/** What an operation is started with; what has a default may be left out. */
+/** The input that starts an operation. Fields with defaults are optional. */
 export type StartInput<T extends OperationType> = z.input<(typeof operations)[T]['input']>;
-/** The same as its workflow has it. */
+/** The parsed input, as the workflow sees it. */
 export type InputOf<T extends OperationType> = z.output<(typeof operations)[T]['input']>;
 
-/** Another operation as it would be started by itself. Plain JSON. */
-export type Part = { readonly [T in OperationType]: PartOf<T> }[OperationType];
+/** A child operation, described as it would be started on its own. Plain JSON. */
+export type Part = { readonly [T in OperationType]: ChildOperationOf<T> }[OperationType];
 
-interface PartOf<T extends OperationType> {
+interface ChildOperationOf<T extends OperationType> {
   readonly type: T;
-  /** Workflow id: the same as of one that a person starts, so that there are never two. */
+  /** The workflow id. It is the same as if a user had started the operation, so the two cannot run at once. */
   readonly id: string;
-  /** As a person reads it: `create zone04`. */
+  /** A short description, such as `create zone04`. */
   readonly what: string;
   readonly input: Omit<StartInput<T>, Exclude<keyof OperationInput, 'approvedPlan'>>;
 }

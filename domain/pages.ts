@@ -1,4 +1,6 @@
-/** Everything of a list that the SDK reads page by page. A page may be empty and others follow. */
+/** Reads paginated APIs, and splits long lists to fit the limits of requests. */
+
+/** Collects all items from an SDK paginator. An empty page need not be the last. */
 export async function everything<Page, T>(
   pages: AsyncIterable<Page>,
   itemsOf: (page: Page) => readonly T[] | undefined,
@@ -8,7 +10,7 @@ export async function everything<Page, T>(
   return all;
 }
 
-/** The same of a list that the SDK has no pages of. `next` of the last page is undefined. */
+/** Collects all items from an API that has no SDK paginator. The last page's `next` is undefined. */
 export async function allPages<T, Marker = string>(
   page: (marker: Marker | undefined) => Promise<{ items: readonly T[]; next: Marker | undefined }>,
 ): Promise<T[]> {

@@ -1,8 +1,8 @@
 import { MINUTE } from './durations.ts';
 
 /**
- * How long a wait pauses before it looks again: as it asks to while it is young, then a fiftieth of the time that it has
- * lasted, so that nobody waits 2 % longer for it, and five minutes at most.
+ * The delay before the next poll: 2 % of the time waited so far, but at least `pollMs`. Backing off therefore lengthens
+ * a wait by at most 2 %. It stops growing at five minutes.
  */
 export const nextLookMs = (pollMs: number, ageMs: number): number =>
   Math.max(pollMs, Math.min(Math.round(ageMs / 50), 5 * MINUTE));

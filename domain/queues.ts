@@ -1,9 +1,9 @@
-/** Where activities are hosted, by what they may touch. */
+/** The Temporal task queues. Activities are split by the permissions that they need. */
 export const QUEUES = {
   workflows: 'zonewright',
   aws: 'zonewright-aws',
   pki: 'zonewright-pki',
-  /** Apart from the others, so that admission to a zone never stands behind their polls. */
+  /** A separate queue, so that acquiring a zone lock never waits behind polling activities. */
   keeper: 'zonewright-keeper',
 } as const;
 export const zoneQueue = (zone: string): string => `zonewright-zone-${zone}`;

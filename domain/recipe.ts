@@ -17,87 +17,151 @@ const UNIT = '[\\w@:.-]+\\.(service|timer|socket|path|mount|target)$';
 const unitName = text(new RegExp(`^${UNIT}`), 'the full name of a unit, e.g. "etcd.service"');
 const unitPath = folderPath.regex(
   new RegExp(`(^|/)${UNIT}`),
-  'a file called as a unit, e.g. "units/etcd.service"',
+  'a file named like a systemd unit, e.g. "units/etcd.service"',
 );
 
-/** Parts of a zone file for which its machines need what not every image has. */
+/** The features of a zone file that need optional programs in the image. */
 export const EXTRAS = ['monitoring', 'signIn'] as const;
 export type Extra = (typeof EXTRAS)[number];
 
 const fileSchema = z
   .strictObject({
     to: absolutePath.meta({
-      description: 'Where it goes on the machine; of a folder, where its contents go.',
+      description:
+        "The absolute path on the machine. For a file it includes the file's name; a folder's contents go into it.",
     }),
-    mode: mode.optional().meta({ description: 'Default: 0755 where the source is executable, else 0644.' }),
-    path: folderPath.optional().meta({ description: 'A file or folder of the recipe folder.' }),
-    url: z.url({ protocol: /^https?$/, error: 'an http or https URL' }).optional(),
-    sha256: text(/^[0-9a-f]{64}$/, '64 lower-case hexadecimal digits').optional(),
+    mode: mode.optional().meta({
+      description:
+        'Octal permissions, in quotes. Default: "0755" if the source is executable, otherwise "0644".',
+    }),
+    path: folderPath
+      .optional()
+      .meta({ description: 'A file or folder to copy, relative to the recipe folder.' }),
+    url: z
+      .url({ protocol: /^https?$/, error: 'an http or https URL' })
+      .optional()
+      .meta({ description: 'An HTTP or HTTPS URL to download. Requires "sha256".' }),
+    sha256: text(/^[0-9a-f]{64}$/, '64 lower-case hexadecimal digits')
+      .optional()
+      .meta({ description: 'The SHA-256 of the file at "url", in lower-case hexadecimal.' }),
     tool: text(/^[a-z0-9][a-z0-9-]*$/, 'the name of a pinned tool')
       .optional()
       .meta({
         description:
-          'A pinned tool by name, e.g. "etcd"; "zonewright-agents" is the folder of agents that run on machines.',
+          'The name of a pinned tool, such as "etcd". "zonewright-agents" is the folder of the agents that run on machines.',
       }),
-    for: z
-      .enum(EXTRAS)
-      .optional()
-      .meta({ description: 'Only in images of zones whose file asks for it; absent: in every image.' }),
+    for: z.enum(EXTRAS).optional().meta({
+      description:
+        'Include the file only in images for zones that enable this feature. Default: include it in every image.',
+    }),
   })
   .refine((file) => [file.path, file.url, file.tool].filter((source) => source !== undefined).length === 1, {
     error: 'exactly one of path, url, tool',
   })
   .refine((file) => (file.url === undefined) === (file.sha256 === undefined), {
-    error: 'sha256 beside url, and only there',
+    error: '"url" and "sha256" together, or neither',
     path: ['sha256'],
   });
 
-const architecture = z.enum(['x86_64', 'arm64']).default('x86_64');
+const architecture = z.enum(['x86_64', 'arm64']).default('x86_64').meta({
+  description: 'The CPU architecture of the image and its tools. Default: x86_64.',
+});
 
-const unitSchema = z.strictObject({ path: unitPath, enable: z.boolean().default(false) });
+const unitSchema = z.strictObject({
+  path: unitPath.meta({
+    description: "The unit file, relative to the recipe folder. Its file name is the unit's name.",
+  }),
+  enable: z.boolean().default(false).meta({ description: 'Start the unit at boot. Default: false.' }),
+});
 
-/** What an image is made of. The archive carries it as `recipe.json`, so that the builder reads exactly what was checked. */
+/**
+ * The contents of an image. The archive includes this as `recipe.json`, so the builder reads exactly what was
+ * validated.
+ */
 export const recipeSchema = z.strictObject({
   name: text(
     /^[a-z][a-z0-9-]{0,39}$/,
     'lower-case letters, digits and dashes, at most 40, beginning with a letter',
-  ),
+  ).meta({
+    description:
+      'The name of the recipe, used in the names and tags of its images. Required unless the recipe has "extends".',
+  }),
   source: z
-    .strictObject({ image: z.string().min(3).max(128) })
+    .strictObject({
+      image: z
+        .string()
+        .min(3)
+        .max(128)
+        .meta({ description: 'An AMI id, the name of an image in this account, or owner/name.' }),
+    })
     .optional()
     .meta({
       description:
-        'The AMI to start from: its id, the name of one of this account, or owner/name; default: the sourceImage of the context, or else the official Debian 12.',
+        'The AMI to start from. Default: "sourceImage" in the context, or else the official Debian 12 image.',
     }),
   architecture,
-  instanceType: text(/^[a-z0-9-]+\.[a-z0-9-]+$/, 'an instance type, e.g. "m6i.large"'),
-  rootVolume: rootVolume.optional(),
+  instanceType: text(/^[a-z0-9-]+\.[a-z0-9-]+$/, 'an instance type, e.g. "m6i.large"').meta({
+    description:
+      'The EC2 instance type of the builder and the boot test. Required unless the recipe has "extends".',
+  }),
+  rootVolume: rootVolume.optional().meta({
+    description:
+      'The root volume of the builder, and therefore of the image. Default: as in the source image.',
+  }),
   options: z
-    .strictObject({ encrypted: z.boolean().default(true), imdsV2Only: z.boolean().default(true) })
-    .prefault({}),
+    .strictObject({
+      encrypted: z
+        .boolean()
+        .default(true)
+        .meta({ description: "Encrypt the image's EBS snapshots. Default: true." }),
+      imdsV2Only: z
+        .boolean()
+        .default(true)
+        .meta({ description: 'Make instances of the image require IMDSv2. Default: true.' }),
+    })
+    .prefault({})
+    .meta({ description: 'Security settings of the image.' }),
   proxy: proxy.optional().meta({
     description:
-      'By which the builder gets packages and the install script downloads; the image keeps nothing of it.',
+      'An HTTP proxy for apt and the install script on the builder. It is not stored in the image. Default: none.',
   }),
   packages: z
     .array(text(/^[a-z0-9][a-z0-9.+-]+$/, 'the name of a Debian package'))
     .default([])
-    .meta({ description: 'Debian packages; installed only where missing.' }),
-  files: z.array(fileSchema).default([]),
-  units: z.array(unitSchema).default([]),
-  install: folderPath.optional().meta({ description: 'Script run last, as root, in the unpacked archive.' }),
+    .meta({ description: 'Debian packages to install if they are missing. Default: none.' }),
+  files: z.array(fileSchema).default([]).meta({
+    description:
+      'Files to put into the image, owned by root. Each has exactly one of "path", "url" and "tool". Default: none.',
+  }),
+  units: z.array(unitSchema).default([]).meta({ description: 'systemd units to install. Default: none.' }),
+  install: folderPath.optional().meta({
+    description:
+      'A script in the recipe folder. It runs last, as root, in the unpacked archive. Default: none.',
+  }),
   test: z
     .strictObject({
       units: z
         .array(unitName)
         .default([])
-        .meta({ description: 'Units that must be active on a machine booted from the image.' }),
+        .meta({ description: 'systemd units that must be active. Default: none.' }),
       commands: z
-        .array(z.strictObject({ run: z.string().min(1), expect: z.string().min(1).optional() }))
+        .array(
+          z.strictObject({
+            run: z.string().min(1).meta({ description: 'The command line to run.' }),
+            expect: z.string().min(1).optional().meta({
+              description:
+                'Text that its output must contain. "${KUBERNETES_VERSION}" stands for the Kubernetes version. Default: any output.',
+            }),
+          }),
+        )
         .default([])
-        .meta({ description: 'Commands that must exit 0; "expect" must occur in what they print.' }),
+        .meta({ description: 'Commands that must exit with 0. Default: none.' }),
     })
-    .prefault({}),
+    .prefault({})
+    .meta({
+      description:
+        'Checks on a machine booted from the new image. The image is marked as verified only if all pass.',
+    }),
 });
 
 /** The name of the recipe for a zone's machines that comes with zonewright. */
@@ -110,23 +174,26 @@ export const recipeFileSchema = recipeSchema.extend({
     .optional()
     .meta({
       description:
-        'Adds to the built-in recipe, from which name, architecture and instanceType are inherited.',
+        'Extend the built-in recipe. Packages, files, units and tests are added to it, "install" runs after its script, and other keys replace its values. Default: a standalone recipe.',
     }),
   kubernetes: supportedKubernetesVersion.optional().meta({
-    description: 'Version of the Kubernetes tools. A zone file and --kubernetes override it.',
+    description:
+      'The version of the Kubernetes programs. A zone file and --kubernetes override it. Default: the version that this release pins.',
   }),
 });
 
 export type Recipe = z.output<typeof recipeSchema>;
 export type RecipeFile = Recipe['files'][number];
 
-/** `1.36`: what its boot test expects of the kubelet, so that no verified image has another; undefined where it expects none. */
+/** The minor version, such as `1.36`, that the boot test expects of the kubelet; `undefined` if it tests none. */
 export const kubernetesOf = ({ test }: Pick<Recipe, 'test'>): string | undefined =>
   test.commands
     .filter(({ run }) => /(^|\/)kubelet --version$/.test(run))
     .flatMap(({ expect = '' }) => /\bv?(1\.\d+)/.exec(expect)?.[1] ?? [])[0];
 
-/** What a recipe takes from elsewhere: as far as it can be read, whatever else is wrong with the recipe. */
+/**
+ * Reads a recipe's file references leniently, so that they can be checked even if the rest of the recipe is invalid.
+ */
 export const recipeSources = z
   .object({
     files: z.array(fileSchema.nullable().catch(null)).catch([]),

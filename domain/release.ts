@@ -1,2 +1,2 @@
-/** The version of zonewright, as `package.json` has it: workflows read no files. All that is made bears it as a tag. */
+/** The version in `package.json`, repeated because workflows cannot read files. Every resource is tagged with it. */
 export const RELEASE = '0.3.0';

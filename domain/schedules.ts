@@ -1,4 +1,4 @@
-/** Operations that begin by themselves: as commands show them, and as the zone store keeps them. */
+/** Temporal schedules that start operations: how commands show them, and their copies in the zone store. */
 import { z } from 'zod';
 import { MINUTE } from './durations.ts';
 import { QUEUES } from './queues.ts';
@@ -12,29 +12,29 @@ export interface ScheduleSummary {
   readonly paused: boolean;
   readonly note: string;
   readonly next: string | null;
-  /** Operations that it started last, the latest first. */
+  /** The operations that it started most recently, the latest first. */
   readonly recent: readonly { readonly operation: string; readonly at: string }[];
 }
 
-/** What it started and what it could not. */
+/** A schedule with its input and its counts of started, skipped and missed runs. */
 export interface ScheduleDetails extends ScheduleSummary {
   readonly input: unknown;
   readonly taken: number;
-  /** Not started, since the one before was still at work. */
+  /** Runs that were skipped because the previous one was still running. */
   readonly skipped: number;
-  /** Not started, since Temporal was away for longer than is caught up with. */
+  /** Runs that were missed because Temporal was down for longer than the catch-up window. */
   readonly missed: number;
   readonly running: readonly string[];
   readonly createdAt: string;
 }
 
-/** `schedules/<id>.json` of the zone store: enough to make it again where Temporal has forgotten it. */
+/** `schedules/<id>.json` in the zone store: enough to recreate the schedule if Temporal loses it. */
 export const keptScheduleSchema = z.object({
   format: z.literal(1),
   id: z.string().min(1),
-  /** Of the operation that it starts. */
+  /** The workflow type of the operation that it starts. */
   type: z.string().min(1),
-  /** The zone that it is about; the environment where it is about none. */
+  /** The zone, or the environment's name if the operation has no zone. */
   zone: z.string().min(1),
   everyMs: z.number().int().positive(),
   input: z.record(z.string(), z.unknown()),
@@ -77,24 +77,24 @@ export const SCHEDULES_FOLDER = 'schedules/';
 export const scheduleKey = (id: string): string => `${SCHEDULES_FOLDER}${id}.json`;
 
 /**
- * What an operation needs after its last deadline: it undoes what it did, looks twice that nothing is left, the second
- * time after late requests have landed, and writes its record.
+ * The time that an operation needs after its deadline: to undo its steps, check twice for leftovers (the second time
+ * after in-flight requests have completed), and write its record.
  */
 const CLEANING_MS = 5 * MINUTE;
-/** Of its interval, after which Temporal ends an operation: none may be at work when the next begins. */
+/** The run timeout as a fraction of the interval, so that a run ends before the next one starts. */
 const RUN_TIMEOUT = 0.95;
 
-/** Below this an operation cannot end, clean up and say so before the next begins. */
+/** The minimum interval. With less, an operation cannot finish, clean up and report before the next one starts. */
 export const SHORTEST_MS = 10 * MINUTE;
 
-/** How long an operation may take by its own deadlines, and after which Temporal ends it without a word. */
+/** The operation's own deadline (`limitMs`), and the run timeout after which Temporal terminates it (`runMs`). */
 export const limitsOf = (everyMs: number) => {
   // A shorter interval must not shorten the operation: Temporal skips the starts that would overlap it.
   const runMs = Math.floor(Math.max(everyMs, SHORTEST_MS) * RUN_TIMEOUT);
   return { runMs, limitMs: runMs - CLEANING_MS };
 };
 
-/** As Temporal is asked for it. One operation at a time: what would overlap is skipped. */
+/** The options for creating the schedule in Temporal. Overlapping runs are skipped. */
 export const scheduleOptions = (kept: KeptSchedule) => {
   const { id, type, zone, everyMs, input, summary, paused, note } = kept;
   const memo = { zonewright: { type, zone, everyMs } };
@@ -106,7 +106,7 @@ export const scheduleOptions = (kept: KeptSchedule) => {
       workflowType: type,
       taskQueue: QUEUES.workflows,
       workflowId: id,
-      // Read when it is shown: Temporal keeps a schedule's memo as it was when it was made.
+      // Commands show the input from here, because Temporal never updates a schedule's memo.
       args: [input],
       workflowRunTimeout: limitsOf(everyMs).runMs,
       staticSummary: summary,
@@ -115,7 +115,7 @@ export const scheduleOptions = (kept: KeptSchedule) => {
     },
     policies: {
       overlap: 'SKIP' as const,
-      // After an outage what was missed within half an interval is caught up with.
+      // After an outage, a run is still started if it is at most half an interval late.
       catchupWindow: Math.floor(everyMs / 2),
       pauseOnFailure: false,
     },

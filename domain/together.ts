@@ -3,9 +3,9 @@ import { InvalidInput } from './errors.ts';
 type Checks<T extends readonly unknown[]> = { readonly [K in keyof T]: () => T[K] | Promise<T[K]> };
 
 /**
- * Makes all checks, one after the other, so that a person is told everything at once.
+ * Runs all checks in order, so that the user sees every problem at once.
  *
- * @throws {InvalidInput} with what each of them refuses; anything else that is thrown, at once
+ * @throws {InvalidInput} with the issues of all checks. Any other error is rethrown immediately.
  */
 export async function together<T extends readonly unknown[]>(where: string, checks: Checks<T>): Promise<T> {
   const refused: InvalidInput[] = [];

@@ -1,19 +1,19 @@
 /**
- * Traces of OpenTelemetry, as far as workflows have a part in them. Whoever starts one sends the span that it is part of
- * in a header, by the name that all of Temporal's SDKs give it.
+ * OpenTelemetry tracing for workflows. The caller that starts a workflow sends its parent span in this header, whose
+ * name all Temporal SDKs share.
  */
 export const TRACE_HEADER = '_tracer-data';
 
 /**
- * Id of a run's own span: the last 16 hexadecimal digits of the run's id. So everybody knows it who knows the run, and
- * workflows draw no random numbers for it, which a query between two of them would shift.
+ * The id of a run's span: the last 16 hexadecimal digits of the run id. Any process can derive it, and workflows need
+ * no random numbers for it, whose sequence a query could shift.
  */
 export const spanOfRun = (runId: string): string => runId.replaceAll('-', '').slice(-16);
 
-/** What the run of a workflow tells its worker. */
+/** The sink through which a workflow reports to its Temporal worker. */
 export type TraceSinks = {
   readonly traces: {
-    /** @param headers with the span that the run is part of */
+    /** @param headers the workflow's headers, which carry the parent span */
     ended(headers: Readonly<Record<string, object>>, error?: string): void;
   };
 };

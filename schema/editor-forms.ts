@@ -1,4 +1,4 @@
-/** Widens a generated JSON Schema by the forms that the reader of files accepts beside the strict ones (domain/input/written-forms.ts). */
+/** Widens a generated JSON Schema to the other forms that files may use; see domain/input/written-forms.ts. */
 import { z } from 'zod';
 import { schemasAt } from '../domain/input/known-keys.ts';
 import {
@@ -14,7 +14,7 @@ type JsonSchema = z.core.JSONSchema.BaseSchema;
 /** If a text field takes one of these, users may write such a value there without quotes. */
 const UNQUOTED = { number: ['1', '1.5', '0755', '123456789012'], boolean: ['true'] };
 
-/** @param strict what `z.toJSONSchema` made of `schema` */
+/** @param strict the result of `z.toJSONSchema` for `schema` */
 export function withWrittenForms(schema: z.core.$ZodType, strict: JsonSchema): JsonSchema {
   const { properties, additionalProperties, items, anyOf } = strict;
   const inside = (

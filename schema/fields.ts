@@ -1,4 +1,4 @@
-/** A JSON Schema as rows of a table: each field with its path, its type in words and what its comment says. */
+/** Flattens a JSON Schema into table rows: the path, type and description of each field. */
 import type { Definition } from 'typescript-json-schema';
 
 export interface Field {
@@ -8,12 +8,12 @@ export interface Field {
 }
 
 type Definitions = Readonly<Record<string, Definition | boolean>>;
-type Part = Definition | boolean | undefined;
+type Subschema = Definition | boolean | undefined;
 
-/** Deeper than this, a field is only said to have keys and values. */
-const DEEPEST = 3;
+/** Objects that are nested deeper than this are not expanded. */
+const MAX_DEPTH = 3;
 
-export function fieldsOf(part: Part, all: Definitions, prefix = '', depth = 1): Field[] {
+export function fieldsOf(part: Subschema, all: Definitions, prefix = '', depth = 1): Field[] {
   const { properties, required } = shapeOf(part, all);
   return Object.entries(properties).flatMap(([name, inner]) => {
     const path = `${prefix}${name}${required.has(name) ? '' : '?'}`;
@@ -22,13 +22,13 @@ export function fieldsOf(part: Part, all: Definitions, prefix = '', depth = 1): 
     const field = { path, type: typeOf(inner, all), about: description.replaceAll(/\s+/g, ' ') };
     const within = items === undefined ? inner : (items as Definition);
     const more =
-      depth < DEEPEST ? fieldsOf(within, all, `${path}${items === undefined ? '' : '[]'}.`, depth + 1) : [];
+      depth < MAX_DEPTH ? fieldsOf(within, all, `${path}${items === undefined ? '' : '[]'}.`, depth + 1) : [];
     return [field, ...more];
   });
 }
 
-/** What a reference leads to. */
-function resolved(part: Part, all: Definitions): Definition {
+/** Follows `$ref`. */
+function resolved(part: Subschema, all: Definitions): Definition {
   if (typeof part !== 'object') return {};
   if (part.$ref === undefined) return part;
   return resolved(all[decodeURIComponent(part.$ref.replace('#/definitions/', ''))], all);
@@ -39,8 +39,11 @@ interface Shape {
   readonly required: ReadonlySet<string>;
 }
 
-/** Fields of an object, of its parts together, or of everything that it may be: only what all have is required. */
-function shapeOf(part: Part, all: Definitions): Shape {
+/**
+ * The fields of an object, merged across `allOf` and `anyOf`. A field of `anyOf` is required only if all options
+ * require it.
+ */
+function shapeOf(part: Subschema, all: Definitions): Shape {
   const { properties = {}, required = [], allOf = [], anyOf = [] } = resolved(part, all);
   const parts = allOf.map((one) => shapeOf(one, all));
   const [first, ...others] = anyOf.map((one) => shapeOf(one, all));
@@ -66,7 +69,7 @@ const WORDS: Readonly<Record<string, string>> = {
   object: 'keys and values',
 };
 
-function typeOf(part: Part, all: Definitions): string {
+function typeOf(part: Subschema, all: Definitions): string {
   const { type, enum: values, const: value, items, anyOf, allOf } = resolved(part, all);
   if (value !== undefined) return `\`${JSON.stringify(value)}\``;
   if (values !== undefined)

@@ -1,6 +1,6 @@
 /**
- * Writes the JSON Schemas beside this file, and what `--json` prints into `docs/json.md`: `node schema/generate.ts`. Tests say
- * when they are out of date.
+ * Generates the JSON Schemas in this folder and `docs/json.md`. Run `node schema/generate.ts`. Tests fail if the
+ * generated files are out of date.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

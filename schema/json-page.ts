@@ -1,4 +1,4 @@
-/** Writes `docs/json.md`: what commands print with `--json`, from the types that they are compiled against. */
+/** Generates `docs/json.md`, the reference of `--json` output, from the TypeScript types of the documents. */
 import { join } from 'node:path';
 import { generateSchema, getProgramFromFiles, type Definition } from 'typescript-json-schema';
 import { fieldsOf } from './fields.ts';
@@ -7,14 +7,16 @@ const root = join(import.meta.dirname, '..');
 
 const HEAD = `# What \`--json\` prints
 
-Every command prints one document on stdout with \`--json\`, whatever comes of it; progress and errors in words go to stderr. Its
-\`format\` says what it is. The number behind the slash rises when the meaning of a field changes or a field goes; new
-fields come without notice, so leave alone what you do not know. Exit codes: 0 done; 1 failed; 2 wrong usage or input, nothing was
-started; 3 refused; 4 still at work when \`--wait\` was over. \`op export\` alone prints JSON lines, a
-record each.
+With \`--json\`, every command prints one document on stdout, whether it succeeds or fails. Progress and error messages go to
+stderr. The exception is \`op export\`, which prints one JSON line per record.
 
-This page is written by \`node schema/generate.ts\` from \`clients/terminal/documents.ts\`. Fields with \`?\` may be absent; what is
-not told further here is told by the page of its [operation](operations/README.md).
+The \`format\` field names the document's type. The number after the slash increases when a field is removed or changes its
+meaning. New fields can appear in any release, so ignore those that you do not know. Fields marked \`?\` may be absent.
+
+Exit codes: 0 done; 1 failed; 2 invalid usage or input, and nothing was started; 3 refused; 4 still running when \`--wait\` expired.
+
+\`node schema/generate.ts\` generates this page from \`clients/terminal/documents.ts\`. The pages of the
+[operations](operations/README.md) explain the fields that have no description here.
 `;
 
 export function jsonPage(): string {

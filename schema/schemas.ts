@@ -1,4 +1,4 @@
-/** JSON Schemas of the files that people write, for editors. Rules between fields are checked by zonewright only. */
+/** JSON Schemas of the files that users write, for editors. Only zonewright itself checks the rules between fields. */
 import { z } from 'zod';
 import { notifySchema } from '../clients/notify/settings.ts';
 import { policySchema } from '../clients/slack/policy.ts';
@@ -19,7 +19,7 @@ export const FILE_SCHEMAS = {
   prices: priceListSchema,
 };
 
-/** By the name of the file: `zone` is `zone.schema.json`. */
+/** The schemas by file name: `zone` is written to `zone.schema.json`. */
 export const jsonSchemas = (): Record<string, object> =>
   Object.fromEntries(
     Object.entries(FILE_SCHEMAS).map(([name, one]) => {

@@ -1,20 +1,20 @@
-/** Names in an account that people, workers and policies all have to know. */
+/** Names and ARNs of the IAM roles and policies that the CLI, the workers and the policies share. */
 import { partitionOf } from './partitions.ts';
 import type { WorkerRole } from './worker-roles.ts';
 
-interface Place {
+interface AccountRegion {
   readonly region: string;
   readonly accountId: string;
 }
 
-/** Of the managed policy `zone`, which every role that zonewright makes has as its permissions boundary. */
-export const boundaryArn = ({ region, accountId }: Place): string =>
+/** The ARN of the managed policy `zone`, the permissions boundary of every role that zonewright creates. */
+export const boundaryArn = ({ region, accountId }: AccountRegion): string =>
   `arn:${partitionOf(region)}:iam::${accountId}:policy/zonewright/zone`;
 
-/** Outside of `/zonewright/`, where workers may change roles. */
+/** The name of a worker's IAM role. It is outside the path `/zonewright/`, so workers cannot modify it. */
 export const workerRole = (host: WorkerRole): string => `zonewright-worker-${host}`;
 
-export const workerRoleArn = (host: WorkerRole, { region, accountId }: Place): string =>
+export const workerRoleArn = (host: WorkerRole, { region, accountId }: AccountRegion): string =>
   `arn:${partitionOf(region)}:iam::${accountId}:role/${workerRole(host)}`;
 
 /** Whether an ARN from GetCallerIdentity is a session of this role. A session's ARN omits the role's path. */

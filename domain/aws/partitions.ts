@@ -1,6 +1,6 @@
 /**
- * Parts of AWS that know nothing of each other, as `partitions.json` of AWS's SDKs lists them: a region belongs to the
- * first whose pattern takes it, and is known here before it opens.
+ * AWS partitions and their region patterns, from `partitions.json` of the AWS SDKs. A region belongs to the first
+ * partition that matches, so new regions need no change here.
  */
 const PARTITIONS = {
   'aws-cn': /^cn-\w+-\d+$/,
@@ -13,14 +13,14 @@ const PARTITIONS = {
   aws: /^(us|eu|ap|sa|ca|me|af|il|mx)-\w+-\d+$/,
 } as const;
 
-/** Name of any region of any partition. */
+/** Matches a region name of any partition. */
 export const REGION = new RegExp(
   Object.values(PARTITIONS)
     .map(({ source }) => source)
     .join('|'),
 );
 
-/** What ARNs of a region begin with after `arn:`. https://docs.aws.amazon.com/IAM/latest/UserGuide/reference-arns.html */
+/** The partition in a region's ARNs. https://docs.aws.amazon.com/IAM/latest/UserGuide/reference-arns.html */
 export const partitionOf = (region: string): string =>
   Object.entries(PARTITIONS).find(([, regions]) => regions.test(region))?.[0] ?? 'aws';
 
@@ -36,6 +36,6 @@ const SUFFIXES: Readonly<Record<string, string>> = {
 /** The DNS suffix of AWS's endpoints in a region. */
 export const serviceSuffix = (region: string): string => SUFFIXES[partitionOf(region)] ?? 'amazonaws.com';
 
-/** EC2 as trust policies name it. That is not always its endpoint's suffix. */
+/** EC2's service principal in trust policies. Its suffix can differ from that of the endpoint. */
 export const ec2Principal = (region: string): string =>
   partitionOf(region) === 'aws-cn' ? 'ec2.amazonaws.com.cn' : 'ec2.amazonaws.com';

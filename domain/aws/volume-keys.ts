@@ -1,6 +1,9 @@
 import { partitionOf } from './partitions.ts';
 
-/** What EC2 asks of KMS as the caller: https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html */
+/**
+ * The KMS actions that EC2 performs on behalf of the caller.
+ * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html
+ */
 export const VOLUME_KEY_ACTIONS: readonly string[] = [
   'kms:CreateGrant',
   'kms:Decrypt',
@@ -10,7 +13,9 @@ export const VOLUME_KEY_ACTIONS: readonly string[] = [
   'kms:ReEncryptTo',
 ];
 
-/** Lets EC2 use a volume's `kmsKey`, or the account's default EBS key, for the caller. It allows no direct call to KMS. */
+/**
+ * Lets EC2 use a volume's `kmsKey`, or the account's default EBS key, for the caller. It allows no direct call to KMS.
+ */
 export function volumeKeys({ region }: { readonly region: string }) {
   return {
     Effect: 'Allow' as const,

@@ -1,10 +1,12 @@
-/** Whose IAM policies there are; apart from what these are made of, which commands load only when they print them. */
+/**
+ * Names of the IAM roles and policies. They are separate from the policy documents so that the CLI loads those lazily.
+ */
 
-/** Processes outside of zones that ask AWS anything, each with a role of its own. */
+/** The processes outside zones that call AWS. Each has its own IAM role. */
 export const WORKER_ROLES = ['aws', 'pki', 'keeper', 'zone-proxy'] as const;
 export type WorkerRole = (typeof WORKER_ROLES)[number];
 
-/** `zone` is no worker's own: machines of zones and builders get their roles from `aws`, and this is the most that these may. */
+/** `zone` is not a worker. It is the permissions boundary of the roles of zone machines and image builders. */
 export const POLICY_HOSTS = [...WORKER_ROLES, 'zone'] as const;
 export type PolicyHost = (typeof POLICY_HOSTS)[number];
 

@@ -15,36 +15,39 @@ import {
   SERVICES,
 } from './keys.ts';
 
-/** Who may do what in the discovery etcd. A user is the common name of a certificate of the authority `discovery`. */
+/**
+ * A user of the discovery etcd and its permissions. Its name is the common name of a certificate from the `discovery`
+ * CA.
+ */
 export interface DiscoveryUser {
   readonly name: string;
   readonly grants: readonly Grant[];
 }
 
 export interface Grant {
-  /** A key, or with a slash at its end everything below it. */
+  /** A key, or a key prefix if it ends with a slash. */
   readonly key: string;
   readonly permission: 'Read' | 'Write' | 'Readwrite';
 }
 
-/** The zone worker's: etcd lets no other user manage users. */
+/** The user of the zone's Temporal worker. etcd allows only root to manage users. */
 export const ROOT_USER = 'root';
 
 /**
- * A worker writes below its own prefix and sees nothing else.
+ * A worker node can read and write only below its own prefix.
  *
- * @param isRouting it has a router, which reads what those of borders do
+ * @param isRouting true if the node runs a router, which reads the same keys as the routers on borders
  */
 export const nodeUser = (node: string, isRouting = false): DiscoveryUser => ({
   name: `node:${node}`,
   grants: [
     { key: nodePrefix(node), permission: 'Readwrite' },
-    ...(isRouting ? [...ROUTED, { key: nodeRouterKey(node), permission: 'Readwrite' } as const] : []),
+    ...(isRouting ? [...ROUTING_GRANTS, { key: nodeRouterKey(node), permission: 'Readwrite' } as const] : []),
   ],
 });
 
-/** What a router routes by. */
-const ROUTED: readonly Grant[] = [
+/** The keys from which a router builds its configuration. */
+const ROUTING_GRANTS: readonly Grant[] = [
   { key: SERVICES, permission: 'Read' },
   { key: CHANGED_KEY, permission: 'Read' },
 ];
@@ -59,7 +62,7 @@ export const projectorUser = (instanceId: string): DiscoveryUser => ({
   ],
 });
 
-/** The name server sees nothing but names. */
+/** The DNS server can read only the DNS records. */
 export const namesUser = (instanceId: string): DiscoveryUser => ({
   name: `names:${instanceId}`,
   grants: [{ key: NAMES, permission: 'Read' }],
@@ -68,18 +71,18 @@ export const namesUser = (instanceId: string): DiscoveryUser => ({
 export const routerUser = (instanceId: string): DiscoveryUser => ({
   name: `router:${instanceId}`,
   grants: [
-    ...ROUTED,
+    ...ROUTING_GRANTS,
     { key: routerKey(instanceId), permission: 'Readwrite' },
-    // For certificates of public names, which are ordered once all routers can answer for them.
+    // Public certificates are ordered only once all routers can answer the ACME challenge.
     { key: HTTPS, permission: 'Readwrite' },
     { key: ROUTERS, permission: 'Read' },
   ],
 });
 
 /**
- * All instances of a service: what one of them locks is locked for the others.
+ * The user that all instances of a service share, so that they can share locks.
  *
- * @param isOverfull it keeps too much there to write any more
+ * @param isOverfull true if the service is over its storage quota, which makes its keys read-only
  */
 export const serviceUser = (service: string, isOverfull = false): DiscoveryUser => ({
   name: `service:${service}`,
@@ -88,6 +91,3 @@ export const serviceUser = (service: string, isOverfull = false): DiscoveryUser 
     { key: GROUPS, permission: 'Read' },
   ],
 });
-
-/** Everything that the check of routers looks at lies below these. */
-export const ROUTER_RANGES = [BORDERS, ROUTERS] as const;

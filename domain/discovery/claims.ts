@@ -1,39 +1,39 @@
 /**
- * Names and TCP ports are one space per zone, whoever asks for them: services of any file, what runs already, and what
- * machines have themselves. Files, plans, definitions and the projector all ask here.
+ * Finds conflicts over host names and TCP ports. A zone has one namespace of each, shared by all services and by the
+ * machines' own daemons. File validation, plans, service definitions and the projector all use this check.
  */
 
 import type { Definition, ServiceView } from './values.ts';
 
-/** How a service is reached beside its own name: part of its definition. */
+/** The names and ports that a service claims besides its own name. Part of its definition. */
 export interface Reach {
-  /** Host names, or what stands before the zone's domain in them; all of one kind. */
+  /** Either all full host names, or all labels without the zone's domain. */
   readonly publicNames: readonly string[];
-  /** TCP port of the border. */
+  /** TCP port on the borders. */
   readonly hostPort?: number | undefined;
-  /** TCP port of workers. */
+  /** TCP port on the worker nodes. */
   readonly workerPort?: number | undefined;
 }
 
-/** Something that a service asks for and somebody else has. */
+/** A name or port that a service claims, and that is already in use. */
 export interface Clash {
-  /** `service`: its own name, which nobody can give up. */
+  /** `service` is the service's own name, which cannot be dropped. */
   readonly of: 'service' | 'name' | 'port' | 'host_port';
   readonly value: string | number;
-  /** Whose it is, after "another than": `that of service "web"`. */
+  /** Describes the current owner, to follow "other than" in a message: `that of service "web"`. */
   readonly holder: string;
 }
 
 /**
- * What listens on machines beside services, and what pods and machines ask other machines of the zone at. Borders and workers
- * are not told apart: each worker may have a router, too.
+ * Ports that machines use for themselves. One list covers borders and worker nodes, because a worker node can run a
+ * router too.
  */
 const PORTS: Readonly<Record<number, string>> = {
   22: 'that of ssh',
-  53: 'that of the zone’s names',
-  80: 'the router’s own, by host name and path',
-  443: 'the router’s own, by host name and path',
-  6443: 'that of the way to the API servers',
+  53: 'that of the zone’s DNS server',
+  80: 'the router’s HTTP port',
+  443: 'the router’s HTTPS port',
+  6443: 'that of the API server proxy',
   2379: 'that of etcd',
   2380: 'that of etcd',
   2389: 'that of discovery',
@@ -42,19 +42,19 @@ const PORTS: Readonly<Record<number, string>> = {
   10_250: 'that of the kubelet',
   10_249: 'that of kube-proxy',
   10_256: 'that of kube-proxy',
-  9100: 'that of what measures the machine',
+  9100: 'that of the node exporter',
 };
 
-/** `border.<domain>`, `border-0.<domain>`: what the zone's own DNS says of its borders. */
+/** `border.<domain>` and `border-0.<domain>` are the DNS names of the zone's borders. */
 const BORDER = /^border(-\d+)?$/;
 
 const labelOf = (host: string): string => host.split('.')[0] ?? '';
 
 /**
- * What of a service's wishes others have. A service is known by its own name whatever its domain, so that name is
- * taken from all host names that begin with it.
+ * The claims of a service that are already in use. Routers match a service's own name under any domain, so that name
+ * conflicts with every host name whose first label equals it.
  *
- * @param held how all services are reached; what it says of this one does not count
+ * @param held the claims of all services; the entry for this service is ignored
  */
 export function clashes(
   service: string,
@@ -87,14 +87,14 @@ export function clashes(
   ];
 }
 
-/** What is left of a service's wishes without what others have. */
+/** A service's claims without those that conflict. */
 export const without = ({ publicNames, hostPort, workerPort }: Reach, lost: readonly Clash[]): Reach => ({
   publicNames: publicNames.filter((name) => !lost.some(({ of, value }) => of === 'name' && value === name)),
   ...(hostPort === undefined || lost.some(({ of }) => of === 'port') ? {} : { hostPort }),
   ...(workerPort === undefined || lost.some(({ of }) => of === 'host_port') ? {} : { workerPort }),
 });
 
-/** Whether what routers are told of a service is all that its definition says. */
+/** True if the routing entry of a service matches its definition. */
 export const isReached = (definition: Definition | undefined, view: ServiceView | undefined): boolean =>
   definition?.scheme === view?.scheme &&
   definition?.hostPort === view?.hostPort &&

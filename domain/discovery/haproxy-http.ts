@@ -1,25 +1,25 @@
-/** How HAProxy tells services apart that are reached by name, and what it adds where there are certificates. */
+/** HAProxy's HTTP frontend: routing by host name and path, and the TLS settings. */
 import { ANONYMOUS, guards, type RouterSignIn } from './haproxy-sign-in.ts';
 import type { Named } from './values.ts';
 
-/** What a router has beside the services where its zone has HTTPS. */
+/** A router's settings in a zone with HTTPS. */
 export interface RouterHttps {
   /** Default 443. */
   readonly port?: number;
-  /** File that lists those of certificates with their keys. */
+  /** Path of HAProxy's `crt-list` file. */
   readonly list: string;
-  /** Those that have one. */
+  /** The host names that have a certificate. */
   readonly hosts: readonly string[];
-  /** Of all certificates, so that a new one makes another text, which is loaded. */
+  /** A digest of all certificates. A new certificate changes the configuration text, which triggers a reload. */
   readonly digest: string;
-  /** Of the account that orders them. */
+  /** The key thumbprint of the ACME account. */
   readonly thumbprint?: string | undefined;
   readonly hstsSeconds: number;
-  /** Absent where nobody can sign in. */
+  /** Absent if the zone has no sign-in. */
   readonly signIn?: RouterSignIn | undefined;
 }
 
-/** Services hear of a client what the router knows, and nothing that the client says of itself. */
+/** Replaces the forwarding headers that a client sent, so that services can trust them. */
 export const FORWARDED = [
   'http-request del-header X-Forwarded-For',
   'http-request del-header Forwarded',
@@ -29,8 +29,8 @@ export const FORWARDED = [
 ];
 
 /**
- * An authority asks for a token that it gave to the account. What it wants to read is that token and the thumbprint of
- * the account's key, so every router can answer for every order, whoever made it: RFC 8555, section 8.3.
+ * The path of an ACME HTTP-01 challenge. The response is the token plus the account key's thumbprint (RFC 8555, section
+ * 8.3), so any router can answer for an order that another border placed.
  */
 const CHALLENGE = String.raw`^/\.well-known/acme-challenge/[A-Za-z0-9_-]+$`;
 
@@ -39,31 +39,31 @@ const bindTls = (bind: string, { port = 443, list, hosts, digest }: RouterHttps)
     ? []
     : [
         `# certificates ${digest}`,
-        // Who asks for a name without a certificate is refused rather than shown another's.
+        // With strict-sni, a name without a certificate is refused instead of getting another name's certificate.
         `bind ${bind}:${port} ssl crt-list ${list} strict-sni alpn h2,http/1.1 ssl-min-ver TLSv1.2`,
       ];
 
-/** `*.example.com` is any name right below. */
-const isCalled = (host: string): string =>
+/** An ACL matcher for a host name. `*.example.com` matches exactly one more label. */
+const hostMatcher = (host: string): string =>
   host.startsWith('*.') ? `-m reg ^[^.]+${host.slice(1).replaceAll('.', '[.]')}$` : `-m str ${host}`;
 
-const securely = ({ hosts, thumbprint, hstsSeconds }: RouterHttps): string[] => [
+const httpsRules = ({ hosts, thumbprint, hstsSeconds }: RouterHttps): string[] => [
   ...(thumbprint === undefined
     ? []
     : [
         `http-request return status 200 content-type text/plain lf-string "%[path,field(4,/)].${thumbprint}" if { path -m reg ${CHALLENGE} }`,
       ]),
-  // A name that has no certificate yet goes on in clear.
+  // A name that has no certificate yet is still served over HTTP.
   ...hosts.map(
     (host) =>
-      `http-request redirect prefix https://%[var(txn.host)] code 308 if !{ ssl_fc } { var(txn.host) ${isCalled(host)} }`,
+      `http-request redirect prefix https://%[var(txn.host)] code 308 if !{ ssl_fc } { var(txn.host) ${hostMatcher(host)} }`,
   ),
   ...(hstsSeconds === 0
     ? []
     : [`http-response set-header Strict-Transport-Security max-age=${hstsSeconds} if { ssl_fc }`]),
 ];
 
-/** By a public name, else by the first label of the host name, whatever the domain, else by the first part of the path. */
+/** Routes by public name, then by the first label of the host name under any domain, then by the first path segment. */
 export function httpLines(
   services: readonly Named[],
   {
@@ -81,7 +81,7 @@ export function httpLines(
     ([name]) =>
       `http-request set-var(txn.service) str(${name}) if ${unless} { var(txn.host) -m beg ${name}. }`,
   );
-  // Who is signed in is so at one host name, which is the service's own.
+  // A session cookie is bound to the service's own host name, so services with sign-in are not routed by path.
   const open = http.filter(([, { signIn }]) => !signIn);
   const byPath = open.flatMap(([name]) => [
     `http-request set-var(txn.path) str(${name}) if ${unless} { path -m reg ^/${name}(/|$) }`,
@@ -97,7 +97,7 @@ export function httpLines(
     'http-request del-header X-Forwarded-Prefix',
     // `Shop.Example.com.:80` is `shop.example.com`.
     'http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)',
-    ...(https === undefined ? [] : securely(https)),
+    ...(https === undefined ? [] : httpsRules(https)),
     ...byPublicName,
     ...byLabel,
     ...byPath,

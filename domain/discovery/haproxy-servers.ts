@@ -1,18 +1,20 @@
-/** Instances in a router's configuration: all of it that HAProxy takes from commands, without a reload. */
+/**
+ * The `server` lines of a router's configuration. HAProxy can change them through its runtime API, without a reload.
+ */
 
-/** How it finds out whether an instance is there. */
+/** The health check options of every server. */
 export const CHECKS = 'check inter 2s fastinter 500ms fall 2 rise 1';
 
 export interface RoutedServer {
   readonly address: string;
-  /** What HAProxy has to be told of one that is added: it takes nothing from the defaults of its backend. */
+  /** Options for `add server`, which does not apply the backend's `default-server` settings. */
   readonly options: string;
 }
 
 const SERVER = /^ {2}server ([a-z0-9-]+\.\d+) (\S+)$/;
 const DEFAULTS = /^ {2}default-server (.+)$/;
 
-/** By `<backend>/<server>`, as commands call them. */
+/** The servers in a configuration, keyed by `<backend>/<server>` as in the runtime API. */
 export function serversIn(config: string): ReadonlyMap<string, RoutedServer> {
   const servers = new Map<string, RoutedServer>();
   let backend = '';
@@ -31,7 +33,7 @@ export function serversIn(config: string): ReadonlyMap<string, RoutedServer> {
   return servers;
 }
 
-/** What only a reload changes. */
+/** The rest of the configuration, which only a reload can change. */
 export const withoutServers = (config: string): string =>
   config
     .split('\n')

@@ -1,72 +1,75 @@
 /**
- * How HAProxy lets nobody to a service but who is signed in: it sends everybody to a proxy, which asks an OpenID provider, and takes
- * back those whom that lets through at a socket that is open to it alone.
+ * HAProxy's configuration for services that require sign-in. Requests go to an authenticating proxy, which uses an
+ * OpenID provider. The proxy sends authenticated requests back to HAProxy on a Unix socket that only it can open.
  */
 import type { Named } from './values.ts';
 
 export interface RouterSignIn {
   /** Socket of the proxy. */
   readonly proxy: string;
-  /** Socket at which people come back. */
+  /** The socket on which HAProxy receives authenticated requests. */
   readonly router: string;
-  /** Group of the proxy, to which that socket is open; without it only who runs HAProxy may use it. */
+  /** The proxy's Unix group, which may open that socket. Default: only HAProxy's own user and group. */
   readonly group?: string | undefined;
   readonly issuer: string;
 }
 
-/** Browsers keep a cookie of such a name to the one host that set it, and to HTTPS. */
+/** The `__Host-` prefix makes browsers send the cookie only to the host that set it, and only over HTTPS. */
 export const SESSION_COOKIE = '__Host-signed-in';
-/** Says which service somebody wants, on the way through the proxy. */
-const WANTED = 'X-Zonewright-Service';
+/** The header that carries the target service's name through the proxy. */
+const SERVICE_HEADER = 'X-Zonewright-Service';
 
-const IS_WANTED = `{ req.hdr(${WANTED}) -m found }`;
+const NEEDS_SIGN_IN = `{ req.hdr(${SERVICE_HEADER}) -m found }`;
 
-/** Who somebody is, only the proxy says. Programs that make variables of headers take "_" and "-" for the same. */
+/** Only the proxy may set identity headers. The pattern covers "_" too, which CGI-style programs treat as "-". */
 export const ANONYMOUS =
   'http-request del-header ^x.forwarded.(user|email|groups|preferred.username|access.token)$ -m reg';
 
-/** Of the frontend for everybody, once it knows the service; the last line comes before those that choose its backend. */
+/**
+ * Sign-in rules for the public frontend. `rules` follow the choice of service; `backend` precedes other `use_backend`s.
+ */
 export function guards(services: readonly Named[]): { readonly rules: string[]; readonly backend: string[] } {
   const wanted = services.filter(([, { signIn }]) => signIn).map(([name]) => name);
   if (wanted.length === 0) return { rules: [], backend: [] };
   return {
     rules: [
-      `http-request del-header ${WANTED}`,
+      `http-request del-header ${SERVICE_HEADER}`,
       ...wanted.map(
-        (name) => `http-request set-header ${WANTED} ${name} if { var(txn.service) -m str ${name} }`,
+        (name) => `http-request set-header ${SERVICE_HEADER} ${name} if { var(txn.service) -m str ${name} }`,
       ),
-      // Another protocol would be read by nobody on its way.
-      `http-request del-header Upgrade if ${IS_WANTED} !{ req.hdr(upgrade) -i -m str websocket }`,
-      // A proxy takes away what "Connection" names: that must not be who somebody is.
-      `http-request del-header Connection if ${IS_WANTED} !{ req.hdr(upgrade) -m found }`,
-      `http-request set-header Connection upgrade if ${IS_WANTED} { req.hdr(upgrade) -m found }`,
-      `http-request return status 403 content-type text/plain string "this service is reached by HTTPS only" if ${IS_WANTED} !{ ssl_fc }`,
+      // After an upgrade to any other protocol, the proxy could not inspect further requests.
+      `http-request del-header Upgrade if ${NEEDS_SIGN_IN} !{ req.hdr(upgrade) -i -m str websocket }`,
+      // Proxies remove the headers that "Connection" lists, so a client could have the identity headers removed.
+      `http-request del-header Connection if ${NEEDS_SIGN_IN} !{ req.hdr(upgrade) -m found }`,
+      `http-request set-header Connection upgrade if ${NEEDS_SIGN_IN} { req.hdr(upgrade) -m found }`,
+      `http-request return status 403 content-type text/plain string "this service is reached by HTTPS only" if ${NEEDS_SIGN_IN} !{ ssl_fc }`,
     ],
-    backend: [`use_backend sign_in if ${IS_WANTED}`],
+    backend: [`use_backend sign_in if ${NEEDS_SIGN_IN}`],
   };
 }
 
-const AWAY = 'nobody can sign in at the moment';
+/** Part of the hashed configuration: rewording it reloads every router. */
+const UNAVAILABLE = 'nobody can sign in at the moment';
 
-/** Sections of their own: where people are sent, and where they come back. None without a service that wants it. */
+/** The backend for the proxy and the frontend for authenticated requests. Empty if no service requires sign-in. */
 export function signInSections(
   services: readonly Named[],
   signIn: RouterSignIn | undefined,
 ): (readonly [head: string, lines: readonly string[]])[] {
   if (!services.some(([, view]) => view.signIn)) return [];
-  const away = `http-error status 503 content-type text/plain string "${AWAY}; please try again soon"`;
-  // A zone without a provider lets nobody in.
-  if (signIn === undefined) return [['backend sign_in', [away]]];
+  const unavailable = `http-error status 503 content-type text/plain string "${UNAVAILABLE}; please try again soon"`;
+  // If the zone has no provider, every request is refused.
+  if (signIn === undefined) return [['backend sign_in', [unavailable]]];
   const { proxy, router, group, issuer } = signIn;
   const { host, hostname, port, pathname } = new URL(issuer);
-  const about = `${pathname.replace(/\/$/, '')}/.well-known/openid-configuration`;
+  const discoveryPath = `${pathname.replace(/\/$/, '')}/.well-known/openid-configuration`;
   return [
     [
       'backend sign_in',
       [
-        away,
-        // Who is signed in needs no provider.
-        `http-request return status 503 content-type text/plain string "${AWAY}: ${host} does not answer" if { nbsrv(provider) eq 0 } !{ req.cook(${SESSION_COOKIE}) -m found }`,
+        unavailable,
+        // A user with a session does not need the provider.
+        `http-request return status 503 content-type text/plain string "${UNAVAILABLE}: ${host} does not answer" if { nbsrv(provider) eq 0 } !{ req.cook(${SESSION_COOKIE}) -m found }`,
         `server proxy unix@${proxy}`,
       ],
     ],
@@ -75,9 +78,9 @@ export function signInSections(
       [
         `bind unix@${router} mode 660${group === undefined ? '' : ` group ${group}`}`,
         'option httplog',
-        `http-request set-var(txn.service) req.hdr(${WANTED})`,
-        `http-request del-header ${WANTED}`,
-        // Another service would take it for that person's.
+        `http-request set-var(txn.service) req.hdr(${SERVICE_HEADER})`,
+        `http-request del-header ${SERVICE_HEADER}`,
+        // Removes the session cookie, so that the service cannot impersonate the user.
         `http-request set-header Cookie %[req.fhdr(cookie),regsub(${SESSION_COOKIE}[^=]*=[^;]*;?,,g)] if { req.fhdr(cookie) -m sub ${SESSION_COOKIE} }`,
         'use_backend service_%[var(txn.service)]',
       ],
@@ -87,8 +90,8 @@ export function signInSections(
       'backend provider',
       [
         'option httpchk',
-        `http-check send meth GET uri ${about} ver HTTP/1.1 hdr Host ${host}`,
-        // Only whether somebody answers: the proxy knows the provider by its certificate.
+        `http-check send meth GET uri ${discoveryPath} ver HTTP/1.1 hdr Host ${host}`,
+        // This only checks that the provider is up. The proxy verifies its certificate.
         `server provider ${hostname}:${port || 443} inter 5s ssl verify none sni str(${hostname}) check-sni ${hostname} init-addr none resolvers machine resolve-prefer ipv4`,
       ],
     ],

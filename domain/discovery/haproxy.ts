@@ -5,30 +5,29 @@ import { signInSections } from './haproxy-sign-in.ts';
 import { numbersOf } from './layout.ts';
 import type { ServiceView, ServiceViews } from './values.ts';
 
-/** On which services are told apart by host name and path. */
+/** The port on which services are routed by host name and path. */
 const HTTP_PORT = 80;
 
 export interface RouterSettings {
-  /** Socket from which a process that follows takes over what listens. */
+  /** The admin socket. On a reload, the new process takes over the listeners through it. */
   readonly statsSocket: string;
-  /** Address to listen at; all without it. */
+  /** The address to listen on. Default: all. */
   readonly bind?: string;
   /** Default 80. */
   readonly httpPort?: number;
-  /** Absent where the zone has none. */
+  /** Absent if the zone has no HTTPS. */
   readonly https?: RouterHttps | undefined;
-  /** File of the authority by which services are known that speak TLS; without it none of them is asked. */
+  /** The CA file that verifies HTTPS services. If it is absent, they get no traffic. */
   readonly servicesAuthority?: string | undefined;
-  /** Every node has one: instances would have much to do if each asked all of them every two seconds. */
+  /** True if every node runs a router. Health checks are then less frequent, to limit the load on instances. */
   readonly isOneOfMany?: boolean;
-  /** Address and port at which Prometheus finds its metrics; there are none without it. */
+  /** The address and port of the Prometheus endpoint. Default: no endpoint. */
   readonly metrics?: string;
 }
 
 /**
- * The router's configuration. The same services give the same text. The digest of all but their instances stands in
- * `description`: what a running process answers to `show info` says what it has loaded, and to `show stat` whom it sends
- * requests to.
+ * Renders the router's configuration, deterministically. `description` holds a digest of everything but the servers, so
+ * `show info` tells which configuration a running process has loaded, and `show stat` tells its servers.
  */
 export function renderHaproxy(services: ServiceViews, settings: RouterSettings): string {
   const named = [...services].toSorted(([a], [b]) => (a < b ? -1 : 1));
@@ -44,15 +43,15 @@ export function renderHaproxy(services: ServiceViews, settings: RouterSettings):
   return [`global\n  description ${configDigest(body, settings)}`, global(settings), body].join('\n');
 }
 
-/** As `show info` answers it. */
+/** The digest in a configuration's `description`, as `show info` reports it. */
 export const describedIn = (config: string): string => /^ {2}description (\S+)$/m.exec(config)?.[1] ?? '';
 
 const configDigest = (body: string, settings: RouterSettings): string =>
   `zonewright-${sha256Hex(`${global(settings)}\n${withoutServers(body)}`).slice(0, 32)}`;
 
 /**
- * Nobody's connection is cut by a reload: a process that was followed ends when its last connection does. The limit is
- * for TCP connections that never end.
+ * A reload cuts no connections: the old process exits when its last connection closes. `hard-stop-after` is for TCP
+ * connections that never close.
  */
 const global = ({ statsSocket }: RouterSettings): string => `\
   log stderr format raw daemon notice
@@ -62,15 +61,14 @@ const global = ({ statsSocket }: RouterSettings): string => `\
 `;
 
 /**
- * - A request that was sent is never sent again: it is not ours to say that it may. Only a connection that could not be
- *   made is tried again, and at another server, since nothing was asked over it yet: for seven seconds, since it takes
- *   five until the probes of all instances on a machine that has lost its power have failed.
- * - Each request has its own connection to the service: one that is kept could be closed by the service in the very
- *   moment in which it is used again.
- * - A process that was followed answers one more request on each idle connection, and closes with the answer; closing
- *   at once would cut requests that are on their way. So an idle connection outlives a reload by the time below at most.
- * - An answer may take as long as `drain_seconds` can say, an hour. A machine that is gone answers no probe of its
- *   connections either, and is noticed within a minute.
+ * - A request that was sent is never retried, because it may not be idempotent. Only failed connection attempts are
+ *   retried, on another server, for seven seconds: health checks take five to fail after a machine loses power.
+ * - Each request gets a new connection to the service, which could close a kept-alive one just as it is reused.
+ * - After a reload, the old process answers one more request on each idle connection and then closes it. Closing at
+ *   once would cut requests in flight. An idle connection therefore outlives a reload by at most the keep-alive
+ *   timeout.
+ * - A response may take one hour, the maximum of `drain_seconds`. TCP keep-alive detects a dead machine within a
+ *   minute.
  */
 const DEFAULTS = `\
 defaults
@@ -98,8 +96,8 @@ defaults
   default-server ${CHECKS}
 `;
 
-/** A connection that cannot be made counts as a failed check, and the next one follows soon. */
-const SELDOM_CHECKED = 'inter 30s downinter 2s observe layer4 error-limit 1';
+/** Infrequent health checks. A failed connection counts as a failed check, and the next check follows soon. */
+const INFREQUENT_CHECKS = 'inter 30s downinter 2s observe layer4 error-limit 1';
 
 const metricsFrontend = ({ metrics }: RouterSettings): string[] =>
   metrics === undefined
@@ -127,10 +125,10 @@ function backend(name: string, view: ServiceView, settings: RouterSettings): str
   const { scheme, hosts } = view;
   const authority = scheme === 'https' ? settings.servicesAuthority : undefined;
   const defaults = [
-    ...(settings.isOneOfMany ? [SELDOM_CHECKED] : []),
+    ...(settings.isOneOfMany ? [INFREQUENT_CHECKS] : []),
     ...(authority === undefined ? [] : [tlsTo(`${name}.zone.local`, authority)]),
   ];
-  // Who cannot be known by its certificate is asked nothing.
+  // A service whose certificate cannot be verified gets no traffic.
   const numbers = scheme === 'https' && authority === undefined ? [] : numbersOf(view);
   return section(`backend service_${name}`, [
     `mode ${scheme === 'tcp' ? 'tcp' : 'http'}`,

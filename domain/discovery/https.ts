@@ -1,4 +1,4 @@
-/** Certificates of public names: which there shall be, how each is, and when something is to be done about one. */
+/** Certificates for public host names: which names need one, their stored status, and when to order or retry. */
 import { DAY, HOUR, MINUTE } from '../durations.ts';
 import { HTTPS_NAMES } from './keys.ts';
 import {
@@ -9,7 +9,7 @@ import {
   type ServiceViews,
 } from './values.ts';
 
-/** What cannot be read counts as nothing: it is made anew. */
+/** Skips unreadable entries, so their certificates are ordered again. */
 export const readPublicCertificates = (entries: readonly Entry[]): PublicCertificates =>
   Object.fromEntries(
     entries.flatMap(({ key, value }) => {
@@ -28,15 +28,15 @@ function jsonOf(text: string): unknown {
 }
 
 export interface PublicDomains {
-  /** Of the zone: its borders are called by it. */
+  /** The zone's domain, under which its borders are named. */
   readonly domain: string;
-  /** Of users: services are called by it. */
+  /** The public domain, under which services are named. */
   readonly publicDomain: string;
-  /** One certificate for all names in a domain, which an authority gives to who may change its DNS. */
+  /** `dns` orders one wildcard certificate per domain with the DNS-01 challenge. */
   readonly challenge?: 'dns' | undefined;
 }
 
-/** Host names by which somebody outside asks for a service, the border's own first; none where no service has any. */
+/** The host names that need a certificate, starting with the border's. Empty if the zone has no HTTP service. */
 export function publicHosts(
   services: ServiceViews,
   { domain, publicDomain, challenge }: PublicDomains,
@@ -48,19 +48,19 @@ export function publicHosts(
   return [...new Set([`border.${domain}`, ...names])];
 }
 
-/** When something is to be done about a certificate; 0 for one that nobody has heard of. */
+/** When a certificate is next ordered, in milliseconds since the epoch; 0 if it has no status yet. */
 export const dueAt = ({ renewAt, retryAt }: Partial<PublicCertificate> = {}): number =>
   Date.parse(retryAt ?? renewAt ?? new Date(0).toISOString());
 
 /**
- * Let's Encrypt takes five failures of a name in an hour; these are at most four. Who was refused for asking too much
- * waits as long as the answer says, or six hours.
+ * When to retry a failed order. Let's Encrypt allows five failures per name and hour; this backoff causes at most four.
+ * After a rate limit error, waits until the time in the error, or else six hours.
  * https://letsencrypt.org/docs/rate-limits/
  */
 export function retryAfter(error: string, failures: number, now: number): number {
-  const patience = Math.min(5 * MINUTE * 2 ** (failures - 1), DAY);
-  if (!/rateLimited|too many/i.test(error)) return now + patience;
-  const [, said = ''] = /retry after (\d{4}-\d{2}-\d{2}[T ]\d{2}:\d{2}:\d{2})/i.exec(error) ?? [];
-  const until = Date.parse(`${said.replace(' ', 'T')}Z`);
-  return Math.max(Number.isNaN(until) ? now + 6 * HOUR : until, now + patience);
+  const backoffMs = Math.min(5 * MINUTE * 2 ** (failures - 1), DAY);
+  if (!/rateLimited|too many/i.test(error)) return now + backoffMs;
+  const [, retryTime = ''] = /retry after (\d{4}-\d{2}-\d{2}[T ]\d{2}:\d{2}:\d{2})/i.exec(error) ?? [];
+  const until = Date.parse(`${retryTime.replace(' ', 'T')}Z`);
+  return Math.max(Number.isNaN(until) ? now + 6 * HOUR : until, now + backoffMs);
 }

@@ -1,36 +1,36 @@
-/** Keys of the discovery etcd. The layout below `/services/` is what routers read: scheme, hosts, host_port. */
+/** Keys of the discovery etcd. Routers read the keys below `/services/`: scheme, hosts and host_port. */
 export const MEMBERS = '/members/';
 export const BORDERS = '/borders/';
 export const DEFINITIONS = '/definitions/';
-/** `/groups/<service>`: the hosts that it is placed on, whether they answer or not. */
+/** `/groups/<service>` lists the hosts that a service is placed on, whether or not they are up. */
 export const GROUPS = '/groups/';
 export const NODES = '/nodes/';
 export const SERVICES = '/services/';
 export const ROUTERS = '/routers/';
-/** Reports of routers on workers, under leases: one that is gone says nothing, and nobody waits for it. */
+/** Reports of the routers on worker nodes. They have leases, so rolls do not wait for a router that is gone. */
 export const NODE_ROUTERS = '/node-routers/';
-/** Names of the zone in the layout of SkyDNS, which CoreDNS reads. */
+/** The zone's DNS records in SkyDNS layout, which CoreDNS reads. */
 export const NAMES = '/skydns/';
-/** Certificates of public names, and who orders them. */
+/** The status of public certificates, and the lock for ordering them. */
 export const HTTPS = '/https/';
 export const HTTPS_NAMES = `${HTTPS}names/`;
-/** Names that have a new certificate. etcd forgets them by its own clock. */
+/** Host names whose certificate was issued recently. The keys expire by etcd's clock. */
 export const HTTPS_RENEWED = `${HTTPS}renewed/`;
-/** Thumbprint of the account with the certificate authority: by it any router answers for any name. */
+/** The key thumbprint of the ACME account, with which any router can answer any challenge. */
 export const HTTPS_ACCOUNT = `${HTTPS}account`;
-/** The border that orders, under a lease. */
+/** The lock of the border that is ordering certificates. It has a lease. */
 export const HTTPS_TURN = `${HTTPS}turn`;
-/** What services keep there themselves: locks, elections, small data. */
+/** The services' own data: locks, elections and small values. */
 const COORDINATION = '/coordination/';
-/** Services that may write nothing there any more: they keep too much. */
+/** Services that are over their storage quota and cannot write. */
 export const OVERFULL = '/overfull/';
 export const FROZEN = '/projector/frozen/';
 /** What the projector skipped, and why: a list of `Problem`. */
 export const PROBLEMS_KEY = '/projector/problems';
-/** Written with every change below `/services/`: its revision is that of the last change, removals included. */
+/** Written with every change below `/services/`, so its revision is that of the last change, including deletions. */
 export const CHANGED_KEY = '/projector/changed';
 
-/** The first key that is not below a prefix, which ends with a slash. */
+/** The exclusive `range_end` for a prefix that ends with a slash. */
 export const endOf = (prefix: string): string => `${prefix.slice(0, -1)}0`;
 
 export const memberKey = (node: string): string => `${MEMBERS}${node}`;
@@ -41,7 +41,7 @@ export const nodeRouterKey = (node: string): string => `${NODE_ROUTERS}${node}`;
 export const overfullKey = (service: string): string => `${OVERFULL}${service}`;
 export const frozenKey = (service: string): string => `${FROZEN}${service}`;
 export const nodePrefix = (node: string): string => `${NODES}${node}/`;
-/** Bears the lease of a node's presence and nothing else: without it the node is silent, with it what lacks was withdrawn. */
+/** Exists while the node's agent holds its lease. A missing instance was deregistered only if this key exists. */
 export const agentKey = (node: string): string => `${nodePrefix(node)}agent`;
 export const presenceKey = (node: string, service: string, number: number): string =>
   `${nodePrefix(node)}${service}/${number}`;
@@ -60,7 +60,7 @@ export type NodeKey =
 
 const malformed = (reason: string): NodeKey => ({ kind: 'malformed', reason });
 
-/** Reads a key below `/nodes/`. What a node writes there is its own business, so anything may come. */
+/** Parses a key below `/nodes/`. Nodes write these keys themselves, so they are untrusted. */
 export function parseNodeKey(key: string): NodeKey {
   if (!key.startsWith(NODES)) return malformed(`it is not below ${NODES}`);
   const [node = '', service, number, ...more] = key.slice(NODES.length).split('/');

@@ -8,7 +8,7 @@ import {
   type ServiceViews,
 } from './values.ts';
 
-/** The keys of a service below `/services/`, in the order of their names. */
+/** The keys and values of a service below `/services/`. */
 export function serviceKeys(name: string, view: ServiceView): ReadonlyMap<string, string> {
   const prefix = servicePrefix(name);
   const keys = new Map([[`${prefix}scheme`, view.scheme as string]]);
@@ -33,7 +33,7 @@ interface Draft {
   readonly hosts: Record<number, string>;
 }
 
-/** Reads everything below `/services/`. What is no part of the layout is left out and named. */
+/** Parses the keys below `/services/`. Keys that do not fit the layout are skipped and reported as problems. */
 export function readServices(entries: readonly Pick<Entry, 'key' | 'value'>[]): {
   readonly services: ServiceViews;
   readonly problems: readonly Problem[];
@@ -52,7 +52,7 @@ export function readServices(entries: readonly Pick<Entry, 'key' | 'value'>[]): 
   return { services, problems };
 }
 
-/** Why a key is no part of the layout; nothing when it is. */
+/** Adds a key to its service's draft. Returns the reason if the key does not fit the layout. */
 function readKey(drafts: Map<string, Draft>, path: readonly string[], value: string): string | undefined {
   const [name = '', field, index, ...more] = path;
   if (!SERVICE_NAME.test(name)) return `"${name}" is not the name of a service`;
@@ -61,7 +61,7 @@ function readKey(drafts: Map<string, Draft>, path: readonly string[], value: str
   if (field === 'scheme' && index === undefined) return readField(draft, 'scheme', value);
   if (field === 'host_port' && index === undefined) return readField(draft, 'hostPort', value);
   if (field === 'sign_in') {
-    // Whatever it says, the door is shut.
+    // Fail closed: any value requires sign-in.
     draft.signIn = true;
     return undefined;
   }

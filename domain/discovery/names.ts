@@ -1,6 +1,6 @@
 /**
- * `*.zone.local`, as CoreDNS reads it from the discovery etcd: SkyDNS's layout, `/skydns/local/zone/web/7` for
- * `7.web.zone.local`. A name above others stands for all of them, in turns.
+ * The DNS records of `*.zone.local`, which CoreDNS reads from the discovery etcd in SkyDNS layout:
+ * `/skydns/local/zone/web/7` is `7.web.zone.local`. A parent name resolves to all its children, round-robin.
  */
 import { ROLES } from '../pki/facts.ts';
 import { NAMES } from './keys.ts';
@@ -9,7 +9,7 @@ import type { Definition, ServiceViews } from './values.ts';
 
 const ZONE = `${NAMES}local/zone/`;
 
-/** Resolvers keep an answer so long: an instance that left is asked for no longer than this. */
+/** The TTL of the records, which bounds how long a removed instance is still resolved. */
 export const NAME_SECONDS = 5;
 
 export interface NamedMachine {
@@ -20,23 +20,23 @@ export interface NamedMachine {
 }
 
 const ROUTER = 'router';
-/** What everybody calls the node that it runs on: that node's own DNS answers it, and no record. */
+/** The label for the caller's own node. It has no record, because each node's DNS server answers it. */
 export const OWN_NODE = 'node';
 
-/** Names that machines have. A service that is called so gets no record under that name. */
+/** True for a label that is reserved for machines. A service with such a name gets no DNS record. */
 export const isMachineName = (label: string): boolean => MACHINE.test(label);
 const MACHINE = new RegExp(`^((${ROLES.join('|')})(-\\d+)?|i-[0-9a-f]+|${ROUTER}|${OWN_NODE})$`);
 
-/** Names that a machine answers to beside its id: `worker` with all of its role, and `worker-2`. */
+/** The DNS labels of a machine besides its instance id: its role (`worker`) and its name (`worker-2`). */
 export function groupsOf(machine: string): string[] {
   const role = machine.replace(/-\d+$/, '');
   return [role, machine, ...(role === 'border' ? [ROUTER] : [])];
 }
 
 /**
- * Keys and values of all names. A service that is called as the container of another has the name.
+ * The etcd keys and values of all DNS records. A service name takes precedence over an equal `<service>-<container>`.
  *
- * @param services what routers read: a name leads where they do
+ * @param services the routing table, so that DNS points at the same instances as the routers
  */
 export function nameRecords(
   machines: readonly NamedMachine[],

@@ -3,32 +3,33 @@ import type { Projection } from './projection.ts';
 import type { Member, ServiceView, ServiceViews } from './values.ts';
 
 /**
- * How long a node whose agent fell silent keeps its instances, so that others that fall silent with it are seen before
- * anything is taken out: longer than leases are apart, which are refreshed every third of their time.
+ * How long a node's instances stay routed after its lease expires. Leases are refreshed every third of their TTL, so
+ * this is long enough to see whether the other nodes lost theirs too.
  */
 export const SILENCE_MS = 30_000;
 
 export interface SettleInput extends Omit<Projection, 'definitions'> {
-  /** What routers read now. */
+  /** The current routing table. */
   readonly current: ServiceViews;
-  /** Since when nodes are silent, milliseconds. */
+  /** When each node's lease expired, in milliseconds since the epoch. */
   readonly silentSince: ReadonlyMap<string, number>;
   readonly now: number;
 }
 
 export interface Settled {
   readonly services: ServiceViews;
-  /** Services that keep what they had: all of their presence is lost, or their definition cannot be read. */
+  /** Services that keep their previous routes, because all registrations are lost or the definition is unreadable. */
   readonly frozen: ReadonlySet<string>;
-  /** When to look again though nothing changes. */
+  /** When to recompute the table even if nothing changes. */
   readonly lookAt?: number;
 }
 
 /**
- * What routers shall read next. An instance that its node withdrew goes at once; those of a node that fell silent stay
- * for `SILENCE_MS`; where all nodes fell silent, or a service would lose its last instance, nothing is taken out: then
- * it is discovery that is broken and not the services. Without its definition a service goes, whatever it had; one whose
- * definition cannot be read stays as it is, and so do the instances of a member that cannot be read.
+ * Computes the next routing table. An instance that its node deregistered is removed at once. The instances of a node
+ * whose lease expired stay for a grace period. If all nodes lost their leases, or a service would lose its last
+ * instance, nothing is removed, because discovery is then more likely broken than the services. A service without a
+ * definition is removed. A service with an unreadable definition, and the instances of an unreadable member, stay as
+ * they are.
  */
 export function settle(input: SettleInput): Settled {
   const { current, services, members, unread, live, silentSince, now } = input;
@@ -36,24 +37,24 @@ export function settle(input: SettleInput): Settled {
   const allSilent = holders.size > 0 && [...holders].every((node) => !live.has(node));
   const settled = new Map<string, ServiceView>();
   const frozen = new Set<string>();
-  const looks: number[] = [];
+  const recheckTimes: number[] = [];
   const stays = (address: string): boolean => {
     const node = nodeOf(address, members);
     if (node === undefined) return unread.members.size > 0;
     if (live.has(node)) return false;
     const until = (silentSince.get(node) ?? now) + SILENCE_MS;
-    if (!allSilent && until > now) looks.push(until);
+    if (!allSilent && until > now) recheckTimes.push(until);
     return allSilent || until > now;
   };
   for (const [name, view] of services) {
-    const had = current.get(name)?.hosts ?? {};
-    const kept = Object.entries(had).filter(
+    const previous = current.get(name)?.hosts ?? {};
+    const kept = Object.entries(previous).filter(
       ([number, address]) => view.hosts[Number(number)] === undefined && stays(address),
     );
     const hosts = { ...Object.fromEntries(kept), ...view.hosts };
-    const isLost = Object.keys(hosts).length === 0 && Object.keys(had).length > 0;
+    const isLost = Object.keys(hosts).length === 0 && Object.keys(previous).length > 0;
     if (isLost || (allSilent && kept.length > 0)) frozen.add(name);
-    settled.set(name, { ...view, hosts: isLost ? had : hosts });
+    settled.set(name, { ...view, hosts: isLost ? previous : hosts });
   }
   for (const name of unread.services) {
     const view = current.get(name);
@@ -61,7 +62,11 @@ export function settle(input: SettleInput): Settled {
     settled.set(name, view);
     frozen.add(name);
   }
-  return { services: settled, frozen, ...(looks.length > 0 ? { lookAt: Math.min(...looks) } : {}) };
+  return {
+    services: settled,
+    frozen,
+    ...(recheckTimes.length > 0 ? { lookAt: Math.min(...recheckTimes) } : {}),
+  };
 }
 
 const holdersOf = (current: ServiceViews, members: ReadonlyMap<string, Member>): ReadonlySet<string> =>

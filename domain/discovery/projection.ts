@@ -19,7 +19,7 @@ export interface Projection {
   readonly services: ServiceViews;
   readonly definitions: ReadonlyMap<string, Definition>;
   readonly problems: readonly Problem[];
-  /** Definitions and members that are there and cannot be read: not as if they were gone. */
+  /** Definitions and members that exist but cannot be parsed. They must not be treated as deleted. */
   readonly unread: { readonly services: ReadonlySet<string>; readonly members: ReadonlySet<string> };
   readonly members: ReadonlyMap<string, Member>;
   /** Nodes whose agent holds its lease. */
@@ -27,11 +27,11 @@ export interface Projection {
 }
 
 /**
- * What routers shall read, from what nodes announce. A node is believed about its own pods only: an address outside of
- * its pod range, a node or service that nobody defined and whatever cannot be read is skipped and named, and so is an
- * instance that another node holds while its agent lives.
+ * Builds the routing table from the nodes' registrations. A node is trusted only about its own pods. These are skipped
+ * and reported: an address outside the node's pod range, an unknown node or service, an unreadable entry, and an
+ * instance that another live node has registered.
  *
- * @param current what routers read now: a name or port stays with who has it
+ * @param current the current routing table; a contested name or port stays with the service that has it
  */
 export function project(
   presence: readonly Entry[],
@@ -48,28 +48,30 @@ export function project(
     const key = parseNodeKey(entry.key);
     if (key.kind === 'agent' && nodes.has(key.node)) live.add(key.node);
     const reason =
-      key.kind === 'malformed' ? key.reason : place(entry, key, { nodes, hosts, current, problems });
+      key.kind === 'malformed'
+        ? key.reason
+        : addRegistration(entry, key, { nodes, hosts, current, problems });
     if (reason !== undefined) problems.push({ key: entry.key, reason });
   }
   const unread = {
-    services: namesBeside(defined, definitions, DEFINITIONS),
-    members: namesBeside(nodes, members, MEMBERS),
+    services: unparsedNames(defined, definitions, DEFINITIONS),
+    members: unparsedNames(nodes, members, MEMBERS),
   };
-  const reached = share(defined, unread.services, current, problems);
+  const reached = assignClaims(defined, unread.services, current, problems);
   const services = new Map<string, ServiceView>();
   for (const [name, definition] of defined)
     services.set(name, viewOf(definition, reached.get(name), hosts.get(name)));
   return { services, definitions: defined, problems, unread, members: nodes, live };
 }
 
-const namesBeside = (
+const unparsedNames = (
   read: ReadonlyMap<string, unknown>,
   entries: readonly Entry[],
   prefix: string,
 ): ReadonlySet<string> =>
   new Set(entries.map(({ key }) => key.slice(prefix.length)).filter((name) => !read.has(name)));
 
-/** An instance as a node announces it. */
+/** A node's registration of an instance. */
 interface Claim extends Entry {
   readonly address: string;
 }
@@ -83,16 +85,20 @@ interface Places {
   readonly problems: Problem[];
 }
 
-/** Puts an announced instance among the hosts of its service; returns why not. */
-function place(entry: Entry, key: NodeKey, { nodes, hosts, current, problems }: Places): string | undefined {
+/** Adds a registered instance to the hosts of its service. Returns the reason if it is rejected. */
+function addRegistration(
+  entry: Entry,
+  key: NodeKey,
+  { nodes, hosts, current, problems }: Places,
+): string | undefined {
   const member = nodes.get(key.node);
-  if (member === undefined) return `node "${key.node}" is no member`;
+  if (member === undefined) return `node "${key.node}" is not a member of the zone`;
   if (key.kind === 'agent') return undefined;
   const claims = hosts.get(key.service);
   if (claims === undefined) return `service "${key.service}" is not defined`;
   const value = readValue(presenceSchema, entry.value);
   if (typeof value === 'string') return value;
-  const reason = misplaced(value.address, member.podCidr);
+  const reason = addressProblem(value.address, member.podCidr);
   if (reason !== undefined) return reason;
   const other = claims.get(key.number);
   const claim = { ...entry, address: value.address };
@@ -100,21 +106,21 @@ function place(entry: Entry, key: NodeKey, { nodes, hosts, current, problems }: 
     claims.set(key.number, claim);
     return undefined;
   }
-  // What its node announces ends with that node's lease, so who holds it lives; a pod that moved is withdrawn before.
+  // A registration ends with its node's lease, so both nodes are alive. A pod that moves is deregistered first.
   const routed = current.get(key.service)?.hosts[key.number];
-  const [holder, taker] = isBefore(claim, other, routed) ? [claim, other] : [other, claim];
+  const [holder, taker] = takesPrecedence(claim, other, routed) ? [claim, other] : [other, claim];
   claims.set(key.number, holder);
-  problems.push({ key: taker.key, reason: `"${holder.key}" announces the same instance already` });
+  problems.push({ key: taker.key, reason: `"${holder.key}" has already registered the same instance` });
   return undefined;
 }
 
-/** Who is routed to already stays, then who came first. */
-function isBefore(a: Claim, b: Claim, routed: string | undefined): boolean {
+/** The registration that is already routed wins, and otherwise the older one. */
+function takesPrecedence(a: Claim, b: Claim, routed: string | undefined): boolean {
   if (a.address !== b.address && [a.address, b.address].includes(routed ?? '')) return a.address === routed;
   return a.created === b.created ? a.key < b.key : a.created < b.created;
 }
 
-function misplaced(address: string, podCidr: string): string | undefined {
+function addressProblem(address: string, podCidr: string): string | undefined {
   const [ip = '', port] = address.split(':');
   try {
     if (Number(port) < 1 || Number(port) > 65_535) return `"${address}" has no port`;
@@ -140,7 +146,7 @@ function viewOf(
   };
 }
 
-/** Values by the last part of their keys, in the order of keys. */
+/** Parses entries into a map by the last segment of their keys, in key order. Adds unreadable ones to `problems`. */
 export function readAll<S extends z.ZodType>(
   entries: readonly Entry[],
   prefix: string,
@@ -159,7 +165,7 @@ export function readAll<S extends z.ZodType>(
   return found;
 }
 
-/** The value, or in a sentence why it cannot be read. */
+/** Returns the parsed value, or the reason why it cannot be parsed. */
 function readValue<S extends z.ZodType>(schema: S, text: string): z.output<S> | string {
   try {
     const value: unknown = JSON.parse(text);
@@ -174,8 +180,8 @@ function readValue<S extends z.ZodType>(schema: S, text: string): z.output<S> | 
   }
 }
 
-/** What each service is reached by: what another has is left out and named, the rest of the service is not. */
-function share(
+/** Assigns names and ports to services. A claim that conflicts is dropped and reported; the service keeps the rest. */
+function assignClaims(
   defined: ReadonlyMap<string, Definition>,
   unread: ReadonlySet<string>,
   current: ServiceViews,
@@ -189,7 +195,7 @@ function share(
     held.set(name, { publicNames, ...(hostPort === wanted.hostPort ? { hostPort } : {}) });
   }
   for (const [name, wanted] of defined) {
-    // Its own name is its own, whoever else asked for it.
+    // A service always keeps its own name.
     const lost = clashes(name, wanted, held).filter(({ of }) => of !== 'service');
     held.set(name, without(wanted, lost));
     for (const { of, value, holder } of lost)

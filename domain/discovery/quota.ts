@@ -1,21 +1,21 @@
 /**
- * Services that keep more in the discovery etcd than there is room for. Routers are told by the same etcd, which takes no
- * writes at all once it is full.
+ * The storage quota of services in the discovery etcd. Routing depends on the same etcd, which rejects all writes once
+ * it is full.
  */
 import { z } from 'zod';
 import { moment } from '../text/time.ts';
 import { OVERFULL } from './keys.ts';
 import type { Entry } from './values.ts';
 
-/** What a service may keep below `/coordination/<service>/`, keys and values, bytes. */
+/** The quota of a service below `/coordination/<service>/`, in bytes of keys and values. */
 export const COORDINATION_BYTES = 64 * 2 ** 20;
-/** It may write again once it keeps no more than this, so that it does not hang on the limit. */
+/** A service can write again at this size. The gap keeps it from flapping around the quota. */
 export const SMALL_AGAIN_BYTES = COORDINATION_BYTES / 2;
 
-/** `/overfull/<service>`: it may still read. */
+/** `/overfull/<service>` marks a service that is over its quota. It can still read. */
 export const overfullSchema = z.object({ since: z.iso.datetime() });
 
-/** Since when, by service. */
+/** When each service exceeded its quota. */
 export const readOverfull = (entries: readonly Pick<Entry, 'key' | 'value'>[]): Record<string, string> =>
   Object.fromEntries(
     entries.map(({ key, value }) => [
@@ -25,4 +25,4 @@ export const readOverfull = (entries: readonly Pick<Entry, 'key' | 'value'>[]): 
   );
 
 export const overfullText = (service: string, since: string): string =>
-  `"${service}" keeps more than ${COORDINATION_BYTES / 2 ** 20} MB in the zone's etcd, and may write nothing there since ${moment(since)}`;
+  `"${service}" stores more than ${COORDINATION_BYTES / 2 ** 20} MB in the zone's etcd, and has been read-only there since ${moment(since)}`;

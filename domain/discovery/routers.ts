@@ -1,26 +1,26 @@
 import { overfullText } from './quota.ts';
 import { LEASE_SECONDS, type DiscoveryState, type RouterReport } from './values.ts';
 
-/** Longest that a reload takes, milliseconds. */
+/** The maximum duration of a reload. */
 export const RELOAD_MS = 10_000;
 
 export interface Behind {
   readonly waiting: readonly { readonly router: string; readonly why: string }[];
-  /** Routers that nothing was heard of for so long that they count as absent. */
+  /** Routers that have not reported for so long that they are no longer waited for. */
   readonly silent: readonly string[];
 }
 
 /**
  * Which routers have not loaded a revision yet, and why.
  *
- * @param reports by the instance ids of borders; null of one that is silent
+ * @param reports by the instance id of each border; null if its router does not report
  */
 export function behind(
   reports: Readonly<Record<string, RouterReport | null>>,
   asked: {
     readonly revision: number;
     readonly drained?: boolean;
-    /** How long it has been waited for, milliseconds. */
+    /** How long the caller has waited so far. */
     readonly waitedMs: number;
   },
 ): Behind {
@@ -28,18 +28,18 @@ export function behind(
   if (all.length === 0) return { waiting: [{ router: '', why: 'the zone has no router' }], silent: [] };
   const isGivenUp = asked.waitedMs > LEASE_SECONDS * 1_000 + RELOAD_MS;
   const silent = all.filter(([, report]) => report === null).map(([router]) => router);
-  const unheard = isGivenUp ? [] : silent.map((router) => ({ router, why: `"${router}" is silent` }));
+  const unheard = isGivenUp ? [] : silent.map((router) => ({ router, why: `"${router}" is not reporting` }));
   const slow = all.flatMap(([router, report]) => {
     if (report === null) return [];
     const at = asked.drained ? report.drained : report.revision;
     if (at >= asked.revision) return [];
     const because = report.error === undefined ? '' : ` (${report.error})`;
-    return [{ router, why: `"${router}" is at ${at}${because}` }];
+    return [{ router, why: `"${router}" is at revision ${at}${because}` }];
   });
   return { waiting: [...unheard, ...slow], silent: isGivenUp ? silent : [] };
 }
 
-/** What of the routing of a zone is not as it should be, a sentence each. */
+/** The routing problems of a zone, one sentence each. */
 export const routingProblems = ({
   routers,
   nodeRouters,
@@ -48,8 +48,12 @@ export const routingProblems = ({
 }: DiscoveryState): string[] => [
   ...behind(routers, { revision: 0, waitedMs: 0 }).waiting.map(({ why }) => `routing: ${why}`),
   ...Object.entries({ ...routers, ...nodeRouters?.late }).flatMap(([router, report]) =>
-    report?.error === undefined ? [] : [`routing: "${router}" could not load all: ${report.error}`],
+    report?.error === undefined
+      ? []
+      : [`routing: "${router}" could not load its whole configuration: ${report.error}`],
   ),
   ...Object.entries(overfull).map(([service, since]) => overfullText(service, since)),
-  ...frozen.map((service) => `all presence of "${service}" is lost: routers keep what they have`),
+  ...frozen.map(
+    (service) => `all registrations of "${service}" are lost: routers keep its last known instances`,
+  ),
 ];

@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { SERVICE_NAME } from './keys.ts';
 
-/** Seconds that presence and reports outlive an agent that no longer refreshes them. */
+/** The TTL of registrations and router reports. */
 export const LEASE_SECONDS = 60;
 
-/** Label of pods that are instances of a service, and what else agents look at. */
+/** The labels, port name, readiness gate and annotation that node agents read from service pods. */
 export const SERVICE_LABEL = 'zonewright.dev/service';
 export const NUMBER_LABEL = 'apps.kubernetes.io/pod-index';
 export const SERVE_PORT = 'serve';
@@ -23,7 +23,7 @@ export const address = z.string().regex(ADDRESS, 'an address and port, e.g. "10.
 
 export const serviceName = z.string().regex(SERVICE_NAME, 'the name of a service');
 
-/** `/members/<node>`: a worker that may announce, and the range of its pods. */
+/** `/members/<node>`: a worker node that may register instances, and its pod range. */
 export const memberSchema = z.object({
   podCidr: z.cidrv4(),
   instanceId: z.string(),
@@ -32,33 +32,33 @@ export const memberSchema = z.object({
 });
 export type Member = z.infer<typeof memberSchema>;
 
-/** `/borders/<instance id>`: a border whose router counts. */
+/** `/borders/<instance id>`: a border whose router rolls wait for. */
 export const borderSchema = z.object({ name: z.string(), privateIp: z.ipv4().optional() });
 
-/** Where a service does not say how long its connections may take to end. */
+/** The default of `drain_seconds`. */
 export const DRAIN_SECONDS = 60;
 
-/** `/definitions/<service>`: how a service is reached; without one its presence is not projected. */
+/** `/definitions/<service>`: how a service is routed. Registrations of a service without a definition are ignored. */
 export const definitionSchema = z.object({
-  /** How its instances are spoken to. */
+  /** The protocol from routers to instances. */
   scheme: z.enum(['http', 'https', 'tcp']),
-  /** Port of the border on which the service is reached beside its names. */
+  /** The TCP port on borders at which the service is published. */
   hostPort: port.optional(),
-  /** Port of workers on which it is reached. */
+  /** The TCP port on worker nodes at which the service is published. */
   workerPort: port.optional(),
-  /** Host names beside `<service>.<any domain>`. */
+  /** Host names in addition to `<service>.<any domain>`. */
   publicNames: z.array(hostName).default([]),
-  /** Routers let only people to it who are signed in. */
+  /** Routers admit only signed-in users. */
   signIn: z.literal(true).optional(),
-  /** Port of its containers. */
+  /** The container port that is routed. */
   port,
-  /** Ports by the names of its containers, each of which has a name of its own in the zone. */
+  /** Ports by container name. Each of these containers gets its own DNS name in the zone. */
   containers: z.record(z.string(), port).optional(),
-  /** How long connections may take to end at an instance that routers no longer know. */
+  /** How long connections to a deregistered instance may take to close. */
   drainSeconds: z.number().int().min(0).default(DRAIN_SECONDS),
-  /** It is a user of this etcd. */
+  /** The service has a user in the discovery etcd. */
   coordination: z.literal(true).optional(),
-  /** Where the zone's own Prometheus asks its instances: `monitoring_endpoints`. */
+  /** The `monitoring_endpoints` that the zone's Prometheus scrapes. */
   metrics: z
     .array(
       z.object({
@@ -72,7 +72,7 @@ export const definitionSchema = z.object({
 });
 export type Definition = z.output<typeof definitionSchema>;
 
-/** `/nodes/<node>/<service>/<number>`: an instance that serves. */
+/** `/nodes/<node>/<service>/<number>`: the registration of a serving instance. */
 export const presenceSchema = z.object({ address, pod: z.string(), uid: z.string() });
 export type Presence = z.infer<typeof presenceSchema>;
 
@@ -83,47 +83,44 @@ export const agentSchema = z.object({ bootId: z.string(), at: z.iso.datetime() }
 export const routerReportSchema = z.object({
   /** Highest revision of `/services/` that the router has rendered, checked and loaded. */
   revision: z.number().int(),
-  /** Highest revision older than which no process of the router routes: those of earlier reloads have ended. */
+  /** The revision of the oldest HAProxy process that still runs. Processes of earlier reloads have exited. */
   drained: z.number().int(),
   at: z.iso.datetime(),
-  /** Why it could not load a later revision, or all of it. */
+  /** Why a later revision could not be loaded, or only in part. */
   error: z.string().optional(),
-  /** Ports of services that other programs of the border have: it routes everything else. */
+  /** Service ports that another program on the border has bound. Everything else is routed. */
   taken: z.array(port).readonly().optional(),
 });
 export type RouterReport = z.infer<typeof routerReportSchema>;
 
-/** `/projector/frozen/<service>` */
-export const frozenSchema = z.object({ since: z.iso.datetime(), hosts: z.number().int() });
-
-/** Something that was skipped rather than rendered. */
+/** A key that the projector skipped, and why. */
 export const problemSchema = z.object({ key: z.string(), reason: z.string() });
 export type Problem = z.infer<typeof problemSchema>;
 
 /** `/https/names/<host>` */
 export const publicCertificateSchema = z.object({
-  /** SHA-256 of the certificate that the zone store has. */
+  /** SHA-256 of the certificate in the zone store. */
   fingerprint: z.string().optional(),
   notAfter: z.iso.datetime().optional(),
-  /** After two thirds of its life. */
+  /** When two thirds of its lifetime have passed. */
   renewAt: z.iso.datetime().optional(),
-  /** Why the last order gave none. */
+  /** Why the last order failed. */
   error: z.string().optional(),
-  /** Orders in a row that gave none. */
+  /** The number of consecutive failed orders. */
   failures: z.number().int().default(0),
   retryAt: z.iso.datetime().optional(),
-  /** The name led to others at that time. Once it leads here nobody waits for `retryAt`. */
+  /** The name pointed at another address at the last attempt. Once it points at this zone, `retryAt` is ignored. */
   elsewhere: z.literal(true).optional(),
 });
 export type PublicCertificate = z.output<typeof publicCertificateSchema>;
 export type PublicCertificates = Readonly<Record<string, PublicCertificate>>;
 
-/** What routers read of a service: its keys below `/services/<name>/`. */
+/** The routing entry of a service: its keys below `/services/<name>/`. */
 export interface ServiceView {
   readonly scheme: 'http' | 'https' | 'tcp';
   readonly hostPort?: number;
   readonly names: readonly string[];
-  /** Only for people who are signed in. */
+  /** Only signed-in users are admitted. */
   readonly signIn?: true;
   /** `ip:port` by instance number. */
   readonly hosts: Readonly<Record<number, string>>;
@@ -131,32 +128,32 @@ export interface ServiceView {
 export type ServiceViews = ReadonlyMap<string, ServiceView>;
 export type Named = readonly [name: string, view: ServiceView];
 
-/** All that routers are told, and how far they are. */
+/** The routing table, and which revision of it each router has loaded. */
 export interface DiscoveryState {
   readonly services: Readonly<Record<string, ServiceView>>;
-  /** Reports by the instance ids of borders; nothing of a border whose router is silent. */
+  /** Reports by the instance id of each border; null if its router does not report. */
   readonly routers: Readonly<Record<string, RouterReport | null>>;
-  /** Those of workers, where each has one. */
+  /** The routers on worker nodes, in a zone that has one on every node. */
   readonly nodeRouters?: {
     readonly count: number;
     readonly upToDate: number;
-    /** By the names of nodes, ten at most: those that have not loaded the last change, or not all of it. */
+    /** Up to ten routers that have not fully loaded the last change, by node name. */
     readonly late: Readonly<Record<string, RouterReport>>;
   };
-  /** Services all presence of which is lost: routers keep what they have. */
+  /** Services that lost all registrations. Routers keep their last known instances. */
   readonly frozen: readonly string[];
-  /** What was skipped rather than rendered. */
+  /** Keys that were skipped, and why. */
   readonly problems: readonly Problem[];
-  /** Since when services keep so much in the same etcd that they may write nothing there; absent where none does. */
+  /** When each service exceeded its storage quota in the discovery etcd; absent if none has. */
   readonly overfull?: Readonly<Record<string, string>>;
-  /** Certificates of public names, by host; none where the zone has no HTTPS. */
+  /** Public certificates by host name; absent if the zone has no HTTPS. */
   readonly certificates?: PublicCertificates;
 }
 
-/** A key as etcd gives it. */
+/** An etcd key and its value. */
 export interface Entry {
   readonly key: string;
   readonly value: string;
-  /** Revision in which the key was made. */
+  /** The revision at which the key was created. */
   readonly created: number;
 }

@@ -1,7 +1,7 @@
 /**
- * When backups were taken, even if a clock was wrong. Three clocks date each one: Temporal's (the claim), the store's (the
- * modification time of its objects) and the border's (the snapshot and proofs). The store's is wrong too after a bucket
- * has been copied, so none is trusted alone.
+ * When backups were taken, even if a clock was wrong. Three clocks date each one: Temporal's (the claim), the store's
+ * (the modification time of its objects) and the border's (the snapshot and proofs). The store's is wrong too after a
+ * bucket has been copied, so none is trusted alone.
  */
 import type { ProofRecord, SnapshotRecord } from './backup.ts';
 
@@ -28,14 +28,20 @@ export function startOf(backup: BackupDates, all: readonly BackupDates[]): strin
   return agrees ? claim.startedAt : new Date(start).toISOString();
 }
 
-/** No backup begins after it was stored. An earlier date in its claim is overruled only if the border agrees with the store. */
+/**
+ * A backup cannot begin after it was stored. An earlier date in its claim is overruled if the border agrees with the
+ * store.
+ */
 function votedStart({ claim, snapshot, storedAt }: BackupDates): number {
   if (claim === undefined || snapshot === undefined) return storedAt;
   const borderAgrees = Date.parse(snapshot.startedAt) > storedAt - CLOCK_TOLERANCE_MS;
   return borderAgrees ? storedAt : Math.min(storedAt, Date.parse(claim.startedAt));
 }
 
-/** True if it holds a later etcd revision than a backup with a later, confirmed date. Revisions grow even across a restore. */
+/**
+ * True if it holds a later etcd revision than a backup with a later, confirmed date. Revisions grow even across a
+ * restore.
+ */
 function isBackdated(backup: BackupDates, all: readonly BackupDates[]): boolean {
   const start = votedStart(backup);
   return all.some(
@@ -59,7 +65,7 @@ export interface StoredProof {
 /**
  * The proofs of a backup, the latest first: by the store's clock, unless the backup was copied into the store later.
  *
- * @param startedAt what `startOf` says of the backup
+ * @param startedAt the backup's corrected start time
  */
 export function latestProofFirst(
   proofs: readonly StoredProof[],

@@ -1,13 +1,13 @@
 /**
- * Where backups of a zone's etcd lie and what is written beside them. Each has a folder of its own:
+ * The layout and documents of a zone's etcd backups in the zone store. Each backup has its own folder:
  *
- *     zones/<zone>/backups/<backup>/backup.json              what it is of, and who asked; written first
- *     zones/<zone>/backups/<backup>/<attempt>/snapshot.db    the snapshot, with etcd's own trailer
- *     zones/<zone>/backups/<backup>/snapshot.json            which of the attempts counts, and what was true of it
- *     zones/<zone>/backups/<backup>/proofs/<proof>.json      what a restore into a scratch etcd gave
- *     zones/<zone>/backups/retention.json                    which of them are kept
+ *     zones/<zone>/backups/<backup>/backup.json              the claim: source zone and actor; written first
+ *     zones/<zone>/backups/<backup>/<attempt>/snapshot.db    the snapshot, with etcd's checksum trailer
+ *     zones/<zone>/backups/<backup>/snapshot.json            the successful attempt, and the source's state at that time
+ *     zones/<zone>/backups/<backup>/proofs/<proof>.json      the result of a restore into a scratch etcd
+ *     zones/<zone>/backups/retention.json                    retention rules and pins
  *
- * The worker of a zone puts snapshots there and nothing else. Fields are added, never repurposed.
+ * The zone's Temporal worker writes only the snapshots. Fields are added, never repurposed.
  */
 import { z } from 'zod';
 import { isDocument, storedFormat, type RawDocument } from '../store/formats.ts';
@@ -15,14 +15,14 @@ import { isDocument, storedFormat, type RawDocument } from '../store/formats.ts'
 export const backupsPrefix = (zone: string, storePrefix = ''): string =>
   `${storePrefix}zones/${zone}/backups/`;
 
-/** @param backup the operation that made it */
+/** @param backup the id of the operation that created it */
 export const backupFolder = (zone: string, backup: string, storePrefix = ''): string =>
   `${backupsPrefix(zone, storePrefix)}${backup}/`;
 
 /** The folder of the backup that an object belongs to. */
 export const folderOf = (key: string): string => key.replace(/(\/backups\/[^/]+\/).*$/, '$1');
 
-/** Keys of a backup, from its folder, which ends with a slash. */
+/** The object keys of a backup. `folder` ends with a slash. */
 export const backupKeys = (folder: string) =>
   ({
     claim: `${folder}backup.json`,
@@ -32,21 +32,21 @@ export const backupKeys = (folder: string) =>
     proof: (proof: string) => `${folder}proofs/${proof}.json`,
   }) as const;
 
-/** True of everything that backups of any zone are made of. */
+/** True for any key in the backups folder of any zone. */
 export const isOfBackup = (key: string): boolean => /(^|\/)zones\/[^/]+\/backups\//.test(key);
 
-/** Which zone a backup is of: one of the same name that was made later is another. */
+/** Identifies the source zone of a backup. A later zone with the same name is a different zone. */
 export const backupOriginSchema = z.object({
   zone: z.string().min(1),
   domain: z.string().min(1),
-  /** When the zone was created, as its manifest says. */
+  /** The creation time in the zone manifest. */
   zoneCreatedAt: z.iso.datetime(),
 });
 export type BackupOrigin = z.output<typeof backupOriginSchema>;
 
 export const backupClaimSchema = backupOriginSchema.extend({
   format: z.literal(1),
-  /** The operation that makes it, which is also its name. */
+  /** The backup's name, which is the id of the operation that creates it. */
   backup: z.string().min(1),
   actor: z.string(),
   reason: z.string().default(''),
@@ -54,11 +54,11 @@ export const backupClaimSchema = backupOriginSchema.extend({
 });
 export type BackupClaim = z.output<typeof backupClaimSchema>;
 
-/** etcd's hash over all keys up to a revision; another one once more has been compacted. */
+/** etcd's hash of all keys up to a revision. It changes with the compaction revision. */
 const stateHash = z.object({ hash: z.string(), compactRevision: z.string() });
 export type StateHash = z.output<typeof stateHash>;
 
-/** What was true of the source when the snapshot was taken, and what S3 said about the object. */
+/** The state of the source etcd at the time of the snapshot, and the S3 object's metadata. */
 export const snapshotRecordSchema = z.object({
   format: z.literal(1),
   backup: z.string().min(1),
@@ -66,21 +66,21 @@ export const snapshotRecordSchema = z.object({
   key: z.string().min(1),
   versionId: z.string(),
   bytes: z.number().int().positive(),
-  /** Of the whole object, hexadecimal. */
+  /** The SHA-256 of the whole object, in hexadecimal. */
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
-  /** What S3 says: the SHA-256 of its parts' SHA-256, `<base64>-<parts>`. */
+  /** S3's composite checksum of the multipart upload: `<base64>-<parts>`. */
   partsSha256: z.string(),
-  /** Written just before the snapshot, as the last thing before it; none where an alarm kept etcd from taking it. */
+  /** A marker key written just before the snapshot; absent if an etcd alarm blocked the write. */
   nonce: z.object({ key: z.string(), value: z.string(), revision: z.string() }).optional(),
-  /** Alarms that the source had, as etcd says them. */
+  /** The source's active etcd alarms. */
   alarms: z.array(z.string()),
-  /** The nonce's, or where there is none the latest that the source had before the snapshot: it must be in it. */
+  /** A revision that the snapshot must contain: the nonce's, or else the source's last one before the snapshot. */
   revision: z.string(),
-  /** Keys at this revision. */
+  /** The number of keys at `revision`. */
   keys: z.string(),
-  /** At this revision, taken once the snapshot had begun: no less was compacted then than in the snapshot. */
+  /** The hash at `revision`. It is taken after the snapshot began, so it is at least as compacted as the snapshot. */
   hash: stateHash,
-  /** Last revision that the source had once the snapshot had begun; it can hold none above it. */
+  /** The source's revision after the snapshot began. The snapshot cannot contain a later one. */
   lastRevision: z.string(),
   source: z.object({ member: z.string(), memberId: z.string(), clusterId: z.string(), version: z.string() }),
   startedAt: z.iso.datetime(),
@@ -90,8 +90,9 @@ storedFormat(snapshotRecordSchema, { migrations: [{ from: 1, migrate: withSingle
 export type SnapshotRecord = z.output<typeof snapshotRecordSchema>;
 
 /**
- * Release 0.1.0 measured keys and `hashes` at the nonce's revision, before and after the snapshot, and recorded no alarms.
- * The last hash is the most compacted one. A proof compares it only with a hash at the same compaction revision.
+ * Release 0.1.0 measured keys and `hashes` at the nonce's revision, before and after the snapshot, and recorded no
+ * alarms. The last hash is the most compacted one. A proof compares it only with a hash at the same compaction
+ * revision.
  */
 function withSingleHash(record: RawDocument): RawDocument {
   const { hashes, nonce } = record;
@@ -102,7 +103,7 @@ function withSingleHash(record: RawDocument): RawDocument {
 const proofCheck = z.object({
   check: z.string(),
   outcome: z.enum(['same', 'differs', 'not compared']),
-  /** In words: what was expected and what was found, or why it was not compared. */
+  /** The expected and actual values, or why they were not compared. */
   text: z.string(),
 });
 export type ProofCheck = z.output<typeof proofCheck>;
@@ -116,7 +117,7 @@ export const proofRecordSchema = z.object({
   checks: z.array(proofCheck),
   /** The object that was fetched. */
   object: z.object({ key: z.string(), versionId: z.string(), sha256: z.string(), bytes: z.number() }),
-  /** Version of the etcd that it was restored with. */
+  /** The etcd version used for the restore. */
   etcd: z.string(),
   startedAt: z.iso.datetime(),
   endedAt: z.iso.datetime(),

@@ -14,30 +14,30 @@ import {
 } from './backup.ts';
 import { latestProofFirst, startOf, type BackupDates, type StoredProof } from './backup-times.ts';
 
-/** The zone store, as much of it as a list of backups needs. */
+/** The zone store methods that the backup catalogue needs. */
 export interface BackupStore {
   /** Keys below a prefix. */
   list(prefix: string): Promise<readonly { readonly key: string; readonly modifiedAt: Date }[]>;
-  /** A small object; nothing where there is none. */
+  /** Reads a small object; `undefined` if it does not exist. */
   read(key: string): Promise<{ readonly text: string; readonly etag: string } | undefined>;
   /**
-   * Writes over what was seen only.
+   * Writes an object conditionally.
    *
-   * @param seen its ETag; absent where there was nothing
-   * @returns false when there is something else by now
+   * @param seen the expected ETag, or `undefined` if the object must not exist
+   * @returns false if the object has changed
    */
   write(key: string, text: string, seen: string | undefined): Promise<boolean>;
 }
 
 /**
- * `under way`: no snapshot yet. `abandoned`: none, and none will come. `unproven`: nobody has looked at this very object.
- * `proven`, `partly proven` (nothing differs, and not everything could be compared) and `damaged`: what the latest proof
- * said. `unreadable`: one of its documents is malformed or of a newer format.
+ * `under way`: no snapshot yet. `abandoned`: no snapshot, and none will come. `unproven`: this snapshot has no proof.
+ * `proven`, `partly proven` (no check failed, but some could not run) and `damaged`: the result of the latest proof.
+ * `unreadable`: one of its documents is malformed or has a newer format.
  */
 export type BackupState =
   'under way' | 'abandoned' | 'unproven' | 'proven' | 'partly proven' | 'damaged' | 'unreadable';
 
-/** True for what a zone can be brought back from, and what is worth keeping for good. */
+/** True if a zone can be restored from the backup. */
 export const isProven = ({ state }: { readonly state: BackupState }): boolean =>
   state === 'proven' || state === 'partly proven';
 
@@ -55,7 +55,7 @@ export interface Backup {
   readonly unreadable?: readonly string[];
 }
 
-/** No backup takes longer: its operation's own limits are below it. */
+/** A backup without a snapshot counts as abandoned after this time, which exceeds the operation's timeouts. */
 export const ABANDONED_AFTER_MS = 24 * 3_600_000;
 
 /** Backups of a zone, the latest first. @param now milliseconds since the epoch */
@@ -146,20 +146,24 @@ function stateOf(
   ageMs: number,
 ): BackupState {
   if (snapshot === undefined) return ageMs < ABANDONED_AFTER_MS ? 'under way' : 'abandoned';
-  // Whoever can write into one folder only cannot pass off what lies elsewhere as a backup, nor what nobody asked for.
+  // A process that can write to one folder must not be able to pass off another object, or an unclaimed one, as a
+  // backup.
   if (
     claim === undefined ||
     backupFolder(claim.zone, claim.backup) !== folder ||
     folderOf(snapshot.key) !== folder
   )
     return 'damaged';
-  const latest = proofs.find((proof) => isOfObject(proof, snapshot));
+  const latest = proofs.find((proof) => coversSnapshot(proof, snapshot));
   if (latest === undefined) return 'unproven';
   return latest.verdict === 'not proven' ? 'damaged' : latest.verdict;
 }
 
-/** What was found whole was this very object: its key, its version, its bytes. What was not may have had other bytes. */
-const isOfObject = ({ verdict, object }: ProofRecord, { key, versionId, sha256 }: SnapshotRecord): boolean =>
+/** A successful proof must match the key, version and checksum. A failed one may have read different bytes. */
+const coversSnapshot = (
+  { verdict, object }: ProofRecord,
+  { key, versionId, sha256 }: SnapshotRecord,
+): boolean =>
   object.key === key &&
   object.versionId === versionId &&
   (verdict === 'not proven' || object.sha256 === sha256);

@@ -1,6 +1,8 @@
 import type { ProofCheck, ProofRecord, SnapshotRecord, StateHash } from './backup.ts';
 
-/** What a scratch etcd said after the snapshot was restored into it; `because` where it could not say. */
+/**
+ * The state of a scratch etcd after the snapshot was restored into it. `because` explains a value that is unavailable.
+ */
 export interface RestoredState {
   readonly revision: string;
   readonly nonce: { readonly value: string; readonly revision: string } | undefined;
@@ -8,19 +10,19 @@ export interface RestoredState {
   readonly hash: StateHash | { readonly because: string };
 }
 
-/** How far a proof came: every stage needs the one before. */
+/** The results of a proof's stages. Each stage runs only if the previous one succeeded. */
 export interface ProofEvidence {
-  /** Of what was fetched; absent where S3 has no such version. */
+  /** The downloaded object; absent if S3 does not have that version. */
   readonly object?: { readonly sha256: string; readonly bytes: number };
   /** Why etcdutl did not restore it or etcd did not start on it. */
   readonly refused?: string;
   readonly restored?: RestoredState;
 }
 
-/** Compares what a backup says of itself with what came out of it. Pure: the same evidence, the same checks. */
+/** Compares a snapshot's record with the results of restoring it. */
 export function checksOf(record: SnapshotRecord, { object, refused, restored }: ProofEvidence): ProofCheck[] {
   if (object === undefined) {
-    const text = `version ${record.versionId} of "${record.key}" is not there`;
+    const text = `version ${record.versionId} of "${record.key}" does not exist`;
     return [{ check: 'object', outcome: 'differs', text }];
   }
   const checks = [
@@ -45,9 +47,9 @@ function stateChecks(record: SnapshotRecord, { revision, nonce, keys, hash }: Re
 
 function nonceCheck({ nonce: written, alarms }: SnapshotRecord, found: RestoredState['nonce']): ProofCheck {
   if (written === undefined)
-    return uncompared('nonce', `the source took no write before the snapshot: ${alarms.join(', ')}`);
+    return uncompared('nonce', `the source rejected writes before the snapshot: ${alarms.join(', ')}`);
   if (found === undefined)
-    return { check: 'nonce', outcome: 'differs', text: `"${written.key}" is not in it` };
+    return { check: 'nonce', outcome: 'differs', text: `"${written.key}" is not in the snapshot` };
   return compared(
     'nonce',
     `${found.value} at revision ${found.revision}`,
@@ -65,7 +67,7 @@ function revisionCheck(revision: string, atLeast: string, atMost: string): Proof
   };
 }
 
-/** Hashes tell states apart only where the same was compacted away. */
+/** Hashes are comparable only at the same compaction revision. */
 function hashCheck({ hash: wanted, revision }: SnapshotRecord, hash: RestoredState['hash']): ProofCheck {
   if ('because' in hash) return uncompared('HashKV', hash.because);
   const compactedTo = (of: StateHash) => `at revision ${revision}, compacted to ${of.compactRevision}`;
@@ -86,8 +88,8 @@ const uncompared = (check: string, because: string): ProofCheck => ({
 });
 
 /**
- * A backup is proven when it was restored and everything was compared and is the same; partly, when nothing differs, and
- * something could not be compared.
+ * A backup is proven if it was restored and every check matches. It is partly proven if no check differs, but some
+ * could not be compared.
  */
 export function verdictOf(checks: readonly ProofCheck[]): ProofRecord['verdict'] {
   const wasRestored = checks.some(({ check }) => check === 'nonce');
@@ -95,7 +97,7 @@ export function verdictOf(checks: readonly ProofCheck[]): ProofRecord['verdict']
   return checks.every(({ outcome }) => outcome === 'same') ? 'proven' : 'partly proven';
 }
 
-/** What came out so, as a person reads it. */
+/** Formats the checks that have the given outcome. */
 const textOf = (outcome: ProofCheck['outcome']) => (checks: readonly ProofCheck[]) =>
   checks
     .filter((one) => one.outcome === outcome)

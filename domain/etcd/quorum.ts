@@ -1,6 +1,6 @@
-/** One member of an etcd cluster, as its own member list says; whether it is healthy is known by dialling it. */
+/** A member of an etcd cluster, from the member list. Its health comes from connecting to it directly. */
 export interface EtcdMember {
-  /** As etcd's clients print it in decimal. */
+  /** The member id, in decimal. */
   readonly id: string;
   /** Empty until the member has started for the first time. */
   readonly name: string;
@@ -9,7 +9,7 @@ export interface EtcdMember {
   readonly isLearner: boolean;
   /** True once it has started for the first time. */
   readonly started: boolean;
-  /** True when it answers itself, knows a leader and has no error. */
+  /** True if it responds, has a leader and reports no error. */
   readonly healthy: boolean;
 }
 
@@ -18,36 +18,36 @@ export type MembershipChange =
   | { readonly change: 'add-learner'; readonly name: string; readonly peerUrl: string }
   | { readonly change: 'promote'; readonly id: string };
 
-/** The voters at one moment. */
+/** The quorum of a cluster at one moment. */
 export interface Quorum {
   readonly voters: number;
   readonly healthy: number;
   /** How many voters must agree. */
   readonly needed: number;
   readonly kept: boolean;
-  /** How many more healthy voters may be lost before nothing can be written. */
+  /** How many more voters can fail before the cluster loses quorum. */
   readonly tolerates: number;
 }
 
 export interface Projection {
   readonly allowed: boolean;
-  /** Why it is refused, in words; empty when it is allowed. */
+  /** Why the change is refused; empty if it is allowed. */
   readonly reasons: readonly string[];
   readonly before: Quorum;
   /**
-   * While the change is under way, at its worst: the member that leaves is silent already, or the one that has just
-   * become a voter does not answer yet. Where it is not kept, that member must run until the change is done.
+   * The worst case during the change: the leaving member is already down, or the new voter does not respond yet. If
+   * quorum is not kept in this case, that member must keep running until the change is complete.
    */
   readonly during: Quorum;
   readonly after: Quorum;
-  /** Members that must go before the change can be made, in this order: ids. */
+  /** The ids of members that must be removed before the change, in order. */
   readonly first: readonly string[];
 }
 
-/** What etcd's own documentation calls the reasonable most; more voters only make writing slower. */
+/** The maximum that etcd's documentation recommends. More voters only slow down writes. */
 export const MOST_VOTERS = 7;
 
-/** Projects a change onto the real member list: nothing is asked, nothing is changed. */
+/** Computes the effect of a membership change on quorum, without contacting etcd. */
 export function projectChange(members: readonly EtcdMember[], change: MembershipChange): Projection {
   const projected = project(members, change);
   const allowed = projected.reasons.length === 0;
@@ -57,11 +57,11 @@ export function projectChange(members: readonly EtcdMember[], change: Membership
 function project(members: readonly EtcdMember[], change: MembershipChange) {
   const { refusals, during, after } = PROJECTIONS[change.change](members, change as never);
   const before = quorumOf(votersOf(members));
-  const reasons = [...(before.kept ? [] : [`quorum is lost: ${spoken(before)}`]), ...refusals];
+  const reasons = [...(before.kept ? [] : [`quorum is lost: ${quorumText(before)}`]), ...refusals];
   return { reasons, before, during, after };
 }
 
-interface Parts {
+interface ChangeEffect {
   readonly refusals: readonly string[];
   readonly during: Quorum;
   readonly after: Quorum;
@@ -70,10 +70,13 @@ interface Parts {
 type ChangeOf<C extends MembershipChange['change']> = Extract<MembershipChange, { change: C }>;
 
 const PROJECTIONS: {
-  readonly [C in MembershipChange['change']]: (members: readonly EtcdMember[], change: ChangeOf<C>) => Parts;
+  readonly [C in MembershipChange['change']]: (
+    members: readonly EtcdMember[],
+    change: ChangeOf<C>,
+  ) => ChangeEffect;
 } = { remove: projectRemoval, 'add-learner': projectLearner, promote: projectPromotion };
 
-function projectRemoval(members: readonly EtcdMember[], { id }: ChangeOf<'remove'>): Parts {
+function projectRemoval(members: readonly EtcdMember[], { id }: ChangeOf<'remove'>): ChangeEffect {
   const leaving = members.find((member) => member.id === id);
   const voters = votersOf(members);
   const now = quorumOf(voters);
@@ -85,20 +88,23 @@ function projectRemoval(members: readonly EtcdMember[], { id }: ChangeOf<'remove
   );
   const after = quorumOf(rest);
   if (rest.length === 0)
-    return { refusals: [`${called(leaving)} is the only voter: its data would be lost`], during, after };
+    return { refusals: [`${memberLabel(leaving)} is the only voter: its data would be lost`], during, after };
   const refusals = after.kept
     ? []
-    : [`without ${called(leaving)} quorum would be lost: ${spoken(after)}${blame(rest)}`];
+    : [`without ${memberLabel(leaving)} quorum would be lost: ${quorumText(after)}${unhealthySuffix(rest)}`];
   return { refusals, during, after };
 }
 
-function projectLearner(members: readonly EtcdMember[], { name, peerUrl }: ChangeOf<'add-learner'>): Parts {
+function projectLearner(
+  members: readonly EtcdMember[],
+  { name, peerUrl }: ChangeOf<'add-learner'>,
+): ChangeEffect {
   const voters = votersOf(members);
   const now = quorumOf(voters);
   const at = members.find(({ peerUrls }) => peerUrls.includes(peerUrl));
   const named = members.find((member) => member.name === name);
   const refusals = [
-    ...(at ? [`${called(at)} has the address ${peerUrl} already`] : []),
+    ...(at ? [`${memberLabel(at)} has the address ${peerUrl} already`] : []),
     ...(named && named !== at
       ? [`there is a member "${name}" already, at ${named.peerUrls.join(', ')}`]
       : []),
@@ -106,41 +112,42 @@ function projectLearner(members: readonly EtcdMember[], { name, peerUrl }: Chang
       ? [`there are ${voters.length} voters already, the most there may be`]
       : []),
     ...unfinished(members.filter((member) => member !== at)),
-    // etcd takes nobody in while it misses somebody: the new one would be one more that it waits for.
+    // etcd refuses a new member while a voter is unreachable.
     ...voters
       .filter((member) => member.started && !member.healthy)
-      .map((member) => `${called(member)} is not healthy`),
+      .map((member) => `${memberLabel(member)} is not healthy`),
   ];
   return { refusals, during: now, after: now };
 }
 
-function projectPromotion(members: readonly EtcdMember[], { id }: ChangeOf<'promote'>): Parts {
+function projectPromotion(members: readonly EtcdMember[], { id }: ChangeOf<'promote'>): ChangeEffect {
   const learner = members.find((member) => member.id === id);
   const voters = votersOf(members);
   const now = quorumOf(voters);
   if (!learner) return { refusals: [`there is no member ${id}`], during: now, after: now };
-  if (!learner.isLearner) return { refusals: [`${called(learner)} votes already`], during: now, after: now };
+  if (!learner.isLearner)
+    return { refusals: [`${memberLabel(learner)} votes already`], during: now, after: now };
   const during = quorumOf([...voters, { ...learner, healthy: false }]);
   const after = quorumOf([...voters, learner]);
   const refusals = [
-    ...(learner.started ? [] : [`${called(learner)} has not started`]),
-    ...(learner.started && !learner.healthy ? [`${called(learner)} is not healthy`] : []),
+    ...(learner.started ? [] : [`${memberLabel(learner)} has not started`]),
+    ...(learner.started && !learner.healthy ? [`${memberLabel(learner)} is not healthy`] : []),
     ...(voters.length >= MOST_VOTERS
       ? [`there are ${voters.length} voters already, the most there may be`]
       : []),
-    ...(after.kept ? [] : [`with ${called(learner)} quorum would be lost: ${spoken(after)}`]),
+    ...(after.kept ? [] : [`with ${memberLabel(learner)} quorum would be lost: ${quorumText(after)}`]),
   ];
   return { refusals, during, after };
 }
 
-/** Members that an earlier change left half way; one at a time, as etcd itself allows one learner. */
+/** Members left over from an incomplete change. etcd allows only one learner at a time. */
 const unfinished = (members: readonly EtcdMember[]): string[] =>
   members.flatMap((member) => {
-    if (!member.started) return [`${called(member)} has not started`];
-    return member.isLearner ? [`${called(member)} is a learner still`] : [];
+    if (!member.started) return [`${memberLabel(member)} has not started`];
+    return member.isLearner ? [`${memberLabel(member)} is a learner still`] : [];
   });
 
-/** Whose own removal is possible and is in the way of this change: what never started first, then what does not answer. */
+/** Members that block the change and can safely be removed: those that never started, then learners, then voters. */
 function obstacles(members: readonly EtcdMember[], change: MembershipChange): string[] {
   const wanted = 'id' in change ? change.id : undefined;
   const rank = ({ started, isLearner }: EtcdMember): number => (started ? (isLearner ? 1 : 2) : 0);
@@ -168,23 +175,23 @@ function quorumOf(voters: readonly Pick<EtcdMember, 'started' | 'healthy'>[]): Q
   };
 }
 
-const spoken = ({ voters, healthy, needed }: Quorum): string =>
+const quorumText = ({ voters, healthy, needed }: Quorum): string =>
   `${healthy} of ${voters} voters healthy, ${needed} needed`;
 
-const blame = (voters: readonly EtcdMember[]): string => {
+const unhealthySuffix = (voters: readonly EtcdMember[]): string => {
   const bad = voters.filter((member) => !member.started || !member.healthy);
   return bad.length === 0
     ? ''
-    : ` (${bad.map((member) => called(member)).join(', ')} ${bad.length > 1 ? 'are' : 'is'} not)`;
+    : ` (${bad.map((member) => memberLabel(member)).join(', ')} ${bad.length > 1 ? 'are' : 'is'} not)`;
 };
 
-/** A member that has never started has no name, so it is known by its address. */
-const called = ({ id, name, peerUrls }: EtcdMember): string =>
+/** A member that has never started has no name, so it is identified by its id and address. */
+const memberLabel = ({ id, name, peerUrls }: EtcdMember): string =>
   name === '' ? `the member ${id} at ${peerUrls.join(', ')}` : `member "${name}"`;
 
 /**
- * Why a member cannot be away for a while, with its data; `undefined` when nobody misses it. The only voter can be: all wait for
- * it then.
+ * Why quorum would be lost while a member is temporarily down; `undefined` if it would not. A single voter is allowed
+ * to go down, and the cluster is unavailable until it returns.
  */
 export function missedWhileAway(members: readonly EtcdMember[], id: string): string | undefined {
   const voters = members.filter(({ isLearner }) => !isLearner);

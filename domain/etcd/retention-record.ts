@@ -1,6 +1,6 @@
 /**
- * What people decided about the backups of a zone: which rules keep them, and which were pinned. It lies beside them in one
- * document, written only over what was read, so that nobody pins what is being removed:
+ * The retention rules and pinned backups of a zone. They share one document, which is written conditionally, so that a
+ * backup cannot be pinned while it is being removed:
  *
  *     zones/<zone>/backups/retention.json
  */
@@ -12,7 +12,7 @@ import type { BackupStore } from './catalogue.ts';
 import { retentionSchema, type Retention } from './retention.ts';
 
 const pinSchema = z.object({ actor: z.string(), reason: z.string(), at: z.iso.datetime() });
-/** Who wants a backup to stay, and why. */
+/** Who pinned a backup, and why. */
 export type Pin = z.output<typeof pinSchema>;
 
 export const retentionRecordSchema = z.object({
@@ -27,12 +27,12 @@ export type RetentionRecord = z.output<typeof retentionRecordSchema>;
 
 export const retentionKey = (zone: string): string => `${backupsPrefix(zone)}retention.json`;
 
-/** The zone's; the usual rules and no pin where nobody has decided anything. */
+/** Reads a zone's retention record. Default: the standard rules and no pins. */
 export async function readRetention(store: BackupStore, zone: string): Promise<RetentionRecord> {
-  return (await seenRetention(store, zone)).record;
+  return (await readWithEtag(store, zone)).record;
 }
 
-async function seenRetention(store: BackupStore, zone: string) {
+async function readWithEtag(store: BackupStore, zone: string) {
   const key = retentionKey(zone);
   const object = await store.read(key);
   const record = readStored(retentionRecordSchema, object?.text ?? '{}', `"${key}"`);
@@ -40,9 +40,9 @@ async function seenRetention(store: BackupStore, zone: string) {
 }
 
 /**
- * Writes what `change` makes of the record, which is asked again when somebody else wrote in between.
+ * Updates the record with `change`, which is called again after a concurrent write.
  *
- * @param change returns the record itself where there is nothing to change
+ * @param change returns its argument if there is nothing to change
  */
 export async function changeRetention(
   store: BackupStore,
@@ -50,7 +50,7 @@ export async function changeRetention(
   change: (record: RetentionRecord) => RetentionRecord | Promise<RetentionRecord>,
 ): Promise<RetentionRecord> {
   for (;;) {
-    const { key, record, etag } = await seenRetention(store, zone);
+    const { key, record, etag } = await readWithEtag(store, zone);
     const next = await change(record);
     if (next === record || (await store.write(key, JSON.stringify(next), etag))) return next;
   }

@@ -5,19 +5,22 @@ import { latestBackupFirst, type BackupState } from './catalogue.ts';
 
 const count = z.number().int().min(0).max(10_000);
 
-/** Which backups stay. Each rule keeps the latest of what it counts; what no rule keeps goes. */
+/** Retention rules. A backup that no rule keeps is removed. */
 export const retentionSchema = z.strictObject({
-  /** The latest so many, whatever their age. */
+  /** The number of most recent backups to keep, regardless of age. */
   last: count.default(3),
-  /** The latest of each of so many hours, days and weeks that have one. */
+  /**
+   * Keeps the latest backup of each of this many hours. Likewise `daily` and `weekly`. Periods without one do not
+   * count.
+   */
   hourly: count.default(24),
   daily: count.default(7),
   weekly: count.default(4),
 });
 export type Retention = z.output<typeof retentionSchema>;
 
-/** What people decided about the backups of a zone. */
-interface Decided {
+/** The rules and pins of a zone. */
+interface RetentionPolicy {
   readonly rules: Retention;
   /** By the name of the backup. */
   readonly pins: Readonly<Record<string, { readonly actor: string }>>;
@@ -25,7 +28,7 @@ interface Decided {
 
 export interface Kept {
   readonly backup: string;
-  /** What keeps it: `pinned by alice`, `newest proven`, `last`, `hourly 2026-01-31T12` … */
+  /** The reasons for keeping it: `pinned by alice`, `newest proven`, `last`, `hourly 2026-01-31T12` … */
   readonly because: readonly string[];
 }
 
@@ -42,19 +45,19 @@ export interface RetentionCandidate {
   readonly startedAt: string;
 }
 
-/** States of backups that nobody has found damaged. */
-const WHOLE: readonly BackupState[] = ['proven', 'partly proven', 'unproven'];
+/** States of backups that are not known to be damaged. */
+const UNDAMAGED: readonly BackupState[] = ['proven', 'partly proven', 'unproven'];
 
 /**
- * Decides which backups go. Pure. What is pinned, the newest proven one and what is under way or unreadable always stay; what was
- * abandoned always goes. The rules count the proven ones, and then once more with those that are not known to be damaged:
- * these are kept beside proven ones and never take the place of one.
+ * Decides which backups to remove. Pinned, running and unreadable backups and the newest proven one are always kept.
+ * Abandoned ones are always removed. The rules are applied twice: to the proven backups, and to all that are not known
+ * to be damaged. An unproven backup therefore never displaces a proven one.
  *
- * @param now milliseconds since the epoch. A backup with a later date stays, and takes the place of no other.
+ * @param now milliseconds since the epoch. A backup with a later date is kept, and displaces no other.
  */
 export function planRetention(
   candidates: readonly RetentionCandidate[],
-  { rules, pins }: Decided,
+  { rules, pins }: RetentionPolicy,
   now = Infinity,
 ): RetentionPlan {
   const latestFirst = candidates.toSorted(latestBackupFirst);
@@ -81,7 +84,7 @@ export function planRetention(
     for (const one of latestFirst) keep(one, `unknown rule "${rule}": upgrade zonewright`);
   keepByRules(proven, rules, keep);
   keepByRules(
-    counted.filter(({ state }) => WHOLE.includes(state)),
+    counted.filter(({ state }) => UNDAMAGED.includes(state)),
     rules,
     keep,
   );
@@ -118,7 +121,7 @@ export const combinedRules = (a: Retention, b: Retention): Retention => ({
   weekly: Math.max(a.weekly, b.weekly),
 });
 
-/** As a person reads them: `last 3, hourly 24, daily 7, weekly 4`. */
+/** Formats the rules: `last 3, hourly 24, daily 7, weekly 4`. */
 export const rulesText = ({ last, hourly, daily, weekly }: Retention): string =>
   `last ${last}, hourly ${hourly}, daily ${daily}, weekly ${weekly}`;
 

@@ -1,6 +1,6 @@
-/** Why a program ended, on a machine or in a container. */
+/** Describes why a program exited, on a machine or in a container. */
 
-/** What shells and kernels mean by it. */
+/** The conventional meanings of exit codes. */
 const CODES: Readonly<Record<number, string>> = {
   126: 'it cannot be executed',
   127: 'no such command',
@@ -10,16 +10,16 @@ const CODES: Readonly<Record<number, string>> = {
   143: 'SIGTERM',
 };
 
-/** `127 (no such command)`; a signal is a negative number where no shell stands between. */
+/** Formats an exit code: `127 (no such command)`. A negative code is a signal that was not reported through a shell. */
 export function exitText(code: number): string {
   const meaning = CODES[code < 0 ? 128 - code : code];
   return meaning === undefined ? String(code) : `${code} (${meaning})`;
 }
 
-/** Programs say last why they end, often in more than one line. */
+/** The reason for an exit is usually in the last few lines of output. */
 const LINES = 3;
 
-/** The last of what a program said, on one line; empty where it said nothing. */
+/** The last lines of a program's output, joined into one; empty if there was no output. */
 export const lastWords = (said: string | readonly string[]): string =>
   (typeof said === 'string' ? said.split('\n') : said)
     .map((line) => line.trim())
@@ -27,7 +27,7 @@ export const lastWords = (said: string | readonly string[]): string =>
     .slice(-LINES)
     .join(' / ');
 
-/** All of it in further lines, where that is more than its last words. */
+/** The complete output on further lines, if it is longer than the last lines that are already shown. */
 export const evidence = (said: string): string =>
   said.trim().split('\n').length > LINES ? `\n${said.trim()}` : '';
 
@@ -40,5 +40,5 @@ export interface EndedProgram {
 /** `"install.sh" ended with 100: E: Unable to locate package x`. */
 export function endedText({ command, code, said }: EndedProgram): string {
   const words = lastWords(said);
-  return `"${command}" ended with ${exitText(code)}${words === '' ? ' and said nothing' : `: ${words}`}`;
+  return `"${command}" ended with ${exitText(code)}${words === '' ? ' and no output' : `: ${words}`}`;
 }

@@ -1,6 +1,6 @@
 /**
- * The one place that makes a person's sentence out of a failure, whoever threw it: AWS, Kubernetes, gRPC, the network,
- * Temporal, or we. Known by their shape, so that workflows, activities and clients say the same.
+ * Turns any error into a sentence for the user: errors of AWS, Kubernetes, gRPC, the network, Temporal and zonewright.
+ * They are recognized by shape, not by class, so that workflows, activities and clients produce the same text.
  */
 import { redactUrls } from '../text/url-credentials.ts';
 import { withRemedy } from './remedies.ts';
@@ -13,13 +13,13 @@ interface Thrown extends Error {
   readonly headers?: unknown;
   readonly details?: unknown;
   readonly timeoutType?: string;
-  /** As Temporal's server has sent it. */
+  /** The raw failure from the Temporal server. */
   readonly failure?: {
     readonly cause?: { readonly message?: string; readonly applicationFailureInfo?: unknown };
   };
 }
 
-/** What only carries another failure and says nothing itself. */
+/** Errors that only wrap a cause. */
 const WRAPPERS: ReadonlySet<string> = new Set([
   'ActivityFailure',
   'ChildWorkflowFailure',
@@ -28,24 +28,24 @@ const WRAPPERS: ReadonlySet<string> = new Set([
   'CancelledFailure',
 ]);
 
-/** By Temporal's names for what took too long. */
+/** By Temporal's timeout type. */
 const TIMEOUTS: Readonly<Record<string, string>> = {
-  START_TO_CLOSE: 'it took longer than one attempt may',
+  START_TO_CLOSE: 'the attempt timed out',
   SCHEDULE_TO_CLOSE: 'it did not succeed in time',
-  SCHEDULE_TO_START: 'no worker has taken it up in time',
-  HEARTBEAT: 'the worker that was at it fell silent',
+  SCHEDULE_TO_START: 'no Temporal worker picked it up in time',
+  HEARTBEAT: 'the Temporal worker that ran it stopped sending heartbeats',
 };
 
-/** Why something failed, in one sentence; what follows in further lines is evidence. */
+/** Why something failed, in one sentence. Any further lines are supporting output. */
 export const reasonOf = (error: unknown): string => redactUrls(unredactedReason(error));
 
 function unredactedReason(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { name, message, cause, errors, timeoutType } = error as Thrown;
-  const carries = WRAPPERS.has(name) || message === 'fetch failed';
-  if (carries && cause instanceof Error) return reasonOf(cause);
+  const isWrapper = WRAPPERS.has(name) || message === 'fetch failed';
+  if (isWrapper && cause instanceof Error) return reasonOf(cause);
   if (timeoutType !== undefined) return lastReason(error) ?? TIMEOUTS[timeoutType] ?? message;
-  // Of a name with several addresses, each has refused.
+  // Node reports one error for each address of a host name.
   if (Array.isArray(errors) && errors.length > 0) return [...new Set(errors.map(reasonOf))].join('; ');
   return (
     missingOnBorder(message) ??
@@ -57,7 +57,7 @@ function unredactedReason(error: unknown): string {
   );
 }
 
-/** The type of the failure with which Temporal's SDK answers an activity that its worker does not have. */
+/** The failure type that Temporal's SDK returns for an activity that the worker has not registered. */
 export const UNREGISTERED_ACTIVITY = 'NotFoundError';
 
 /** The SDK's message lists all activities of the worker. Only a border has `etcd.snapshot`, in every release. */
@@ -67,31 +67,31 @@ function missingOnBorder(message: string): string | undefined {
   return `the zone's border is too old: it lacks the activity "${activity}". Run "zonewright migrate ZONE"`;
 }
 
-/** What the attempt before said, where the deadline has ended one that was at work. The SDK gives a time-out no `cause`. */
+/** The previous attempt's error, if the deadline ended a running attempt. The SDK sets no `cause` on a timeout. */
 const lastReason = ({ timeoutType, failure }: Thrown): string | undefined =>
   timeoutType === 'SCHEDULE_TO_CLOSE' && failure?.cause?.applicationFailureInfo
     ? failure.cause.message
     : undefined;
 
-/** It is of use to `aws sts decode-authorization-message` only, and longer than all the rest. */
+/** This long token is useful only to `aws sts decode-authorization-message`. */
 const ENCODED = /\s*Encoded authorization failure message: \S+/;
 
-/** Code and words, and what a person can do about it. Answers to HEAD have no words. */
+/** The error code, message and remedy. Responses to HEAD requests have no message. */
 function awsReason(error: Thrown): string | undefined {
-  const said = awsWords(error);
-  return said && withRemedy(said, error.name);
+  const awsText = awsMessage(error);
+  return awsText && withRemedy(awsText, error.name);
 }
 
-function awsWords({ name, message, $metadata }: Thrown): string | undefined {
+function awsMessage({ name, message, $metadata }: Thrown): string | undefined {
   const status = $metadata?.httpStatusCode;
   if (status === undefined) return undefined;
   const words = message.replace(ENCODED, '');
   if (words !== '' && words !== 'UnknownError' && words !== name) return `${name}: ${words}`;
   const code = /^(\d+|Error|UnknownError)$/.test(name) ? '' : `${name}: `;
-  return `${code}AWS answers ${status} and does not say why`;
+  return `${code}AWS returned status ${status} without a message`;
 }
 
-/** Status, reason and words of the API server, whose refusal is a `Status` as JSON text. */
+/** The status code, reason and message of an API server error, whose body is a JSON `Status`. */
 function kubernetesReason({ code, body, headers }: Thrown): string | undefined {
   if (typeof code !== 'number' || body === undefined || headers === undefined) return undefined;
   const { reason, message } = statusIn(body);
@@ -107,11 +107,11 @@ interface Status {
 export interface StatusWords {
   readonly reason: string;
   readonly message: string;
-  /** What says more than the message, e.g. which budget keeps a pod. */
+  /** Details beyond the message, such as the disruption budget that blocks an eviction. */
   readonly causes: readonly string[];
 }
 
-/** What a body of the API server says; one that is no `Status`, such as a proxy's, is its text. */
+/** Parses an API server's error body. A body that is not a `Status`, such as a proxy's, becomes the message. */
 export function statusIn(body: unknown): StatusWords {
   try {
     const { reason = '', message = '', details } = JSON.parse(String(body)) as Status;
@@ -121,7 +121,7 @@ export function statusIn(body: unknown): StatusWords {
   }
 }
 
-/** Of `14 UNAVAILABLE: no connection` what a person can use. */
+/** The readable part of a gRPC error such as `14 UNAVAILABLE: no connection`. */
 function grpcReason({ code, details, message }: Thrown): string | undefined {
   const [, status = ''] = /^\d+ ([A-Z_]+):/.exec(message) ?? [];
   if (typeof code !== 'number' || typeof details !== 'string' || status === '') return undefined;
@@ -129,18 +129,16 @@ function grpcReason({ code, details, message }: Thrown): string | undefined {
   return details === '' ? status : details;
 }
 
-/** The sentence with a remark, before its evidence. */
+/** Appends a remark in parentheses to the first line of a reason. */
 export const remarked = (reason: string, remark: string): string =>
   reason.replace(/\n|$/, (end) => ` (${remark})${end}`);
 
-/** At most so many characters: what is left out is in the middle, since what failed comes first and its cause last. */
-export function shortened(text: string, most: number): string {
-  if (text.length <= most) return text;
-  const half = Math.floor((most - 3) / 2);
+/** Truncates text in the middle, because a message begins with what failed and ends with the cause. */
+export function shortened(text: string, maxLength: number): string {
+  if (text.length <= maxLength) return text;
+  const half = Math.floor((maxLength - 3) / 2);
   return `${text.slice(0, half)} … ${text.slice(text.length - half)}`;
 }
-
-/** What went wrong on the way to a server. */
 
 interface NetworkError extends Error {
   readonly code?: unknown;
@@ -149,29 +147,27 @@ interface NetworkError extends Error {
   readonly hostname?: string;
 }
 
-/** By the codes of Node and of undici; `at` is where it was asked, where that is known. */
+/** By Node's and undici's error code. `at` names the address, if it is known. */
 const SENTENCES: Readonly<Record<string, (at: string) => string>> = {
-  ECONNREFUSED: (at) => `nobody listens${at}`,
-  ECONNRESET: (at) => `the connection${at} was cut`,
-  EPIPE: (at) => `the connection${at} was cut`,
-  UND_ERR_SOCKET: (at) => `the connection${at} was cut`,
-  ETIMEDOUT: (at) => `nobody answers${at}`,
-  UND_ERR_CONNECT_TIMEOUT: (at) => `nobody answers${at}`,
+  ECONNREFUSED: (at) => `connection refused${at}`,
+  ECONNRESET: (at) => `the connection${at} was reset`,
+  EPIPE: (at) => `the connection${at} was closed`,
+  UND_ERR_SOCKET: (at) => `the connection${at} was closed`,
+  ETIMEDOUT: (at) => `connection timed out${at}`,
+  UND_ERR_CONNECT_TIMEOUT: (at) => `connection timed out${at}`,
   UND_ERR_HEADERS_TIMEOUT: (at) => `no answer in time${at}`,
-  EHOSTUNREACH: (at) => `no way leads there${at}`,
-  ENETUNREACH: (at) => `no way leads there${at}`,
-  ENOTFOUND: (at) => `there is no such name${at}`,
-  EAI_AGAIN: (at) => `no name server answers${at}`,
+  EHOSTUNREACH: (at) => `no route to host${at}`,
+  ENETUNREACH: (at) => `network unreachable${at}`,
+  ENOTFOUND: (at) => `host name not found${at}`,
+  EAI_AGAIN: (at) => `DNS lookup timed out${at}`,
   CERT_HAS_EXPIRED: () => 'the certificate of the server has expired',
   CERT_NOT_YET_VALID: () => 'the certificate of the server is not valid yet: compare the clocks',
-  DEPTH_ZERO_SELF_SIGNED_CERT: () => 'the certificate of the server is signed by itself',
-  SELF_SIGNED_CERT_IN_CHAIN: () =>
-    'the certificate of the server is of an authority that is not trusted here',
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: () =>
-    'the certificate of the server is of an authority that is not trusted here',
+  DEPTH_ZERO_SELF_SIGNED_CERT: () => 'the certificate of the server is self-signed',
+  SELF_SIGNED_CERT_IN_CHAIN: () => 'the certificate of the server is from an untrusted CA',
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: () => 'the certificate of the server is from an untrusted CA',
 };
 
-/** Undefined when it is no failure of a connection. */
+/** Returns `undefined` if the error is not a connection error. */
 function connectionReason(error: Error): string | undefined {
   const { name, code, address, port, hostname } = error as NetworkError;
   if (name === 'TimeoutError') return 'no answer in time';

@@ -1,4 +1,4 @@
-/** Why a pod does not run, from what the API server knows of it. */
+/** Explains why a pod is not ready, from its status and events. */
 import { CREDENTIALS } from '../services/spec/credentials.ts';
 import { SECRETS } from '../services/spec/secrets.ts';
 import { evidence, exitText, lastWords } from './exit-reason.ts';
@@ -6,11 +6,11 @@ import { evidence, exitText, lastWords } from './exit-reason.ts';
 interface Ended {
   readonly exitCode: number;
   readonly reason?: string;
-  /** What it left as its last words, else the end of its log: `terminationMessagePolicy`. */
+  /** The termination message, or else the end of the log; see `terminationMessagePolicy`. */
   readonly message?: string;
 }
 
-/** Of the API's types what is looked at. */
+/** The fields of Kubernetes' `ContainerStatus` that are used here. */
 export interface ContainerSeen {
   readonly name: string;
   readonly ready: boolean;
@@ -37,14 +37,14 @@ export interface PodSeen {
   readonly containerStatuses?: readonly ContainerSeen[];
 }
 
-/** What the cluster noted about the pod, the latest last. */
+/** An event of a pod. Lists of these are ordered oldest first. */
 export interface PodEvent {
   readonly reason?: string;
   readonly message?: string;
   readonly type?: string;
 }
 
-/** Reasons with which a kubelet says that there is no such image for it. */
+/** The kubelet's waiting reasons for an image that it cannot pull. */
 export const NO_IMAGE: readonly string[] = [
   'ErrImagePull',
   'ImagePullBackOff',
@@ -54,18 +54,18 @@ export const NO_IMAGE: readonly string[] = [
   'RegistryUnavailable',
 ];
 
-/** One sentence; the end of a container's log follows it in further lines. */
+/** Returns one sentence, followed by the end of the container's log if there is one. */
 export function whyNotUp(pod: PodSeen, events: readonly PodEvent[] = []): string {
-  if (pod.reason) return `${pod.reason}: ${pod.message ?? 'the cluster does not say why'}`;
+  if (pod.reason) return `${pod.reason}: ${pod.message ?? 'no reason given'}`;
   const unplaced = pod.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False');
-  if (unplaced) return `no node takes it: ${unplaced.message ?? 'the scheduler does not say why'}`;
+  if (unplaced) return `it cannot be scheduled: ${unplaced.message ?? 'no reason given'}`;
   const initial = pod.initContainerStatuses?.find(
     (one) => !one.ready && one.state?.terminated?.exitCode !== 0,
   );
   const bad = initial ?? pod.containerStatuses?.find(({ ready }) => !ready);
   if (bad) return whyNotReady(bad, events);
   return (
-    lastTrouble(events) ?? (pod.phase === 'Running' ? 'it is about to be ready' : 'it is being prepared')
+    lastWarning(events) ?? (pod.phase === 'Running' ? 'it is about to be ready' : 'it is being prepared')
   );
 }
 
@@ -76,26 +76,26 @@ function whyNotReady(container: ContainerSeen, events: readonly PodEvent[]): str
   if (NO_IMAGE.includes(reason)) return noImage(container, events);
   const ended = terminated ?? lastState?.terminated;
   if (ended) return endedText(name, ended, restartCount, events);
-  const trouble = lastTrouble(events);
+  const warning = lastWarning(events);
   if (waiting && !['ContainerCreating', 'PodInitializing', ''].includes(reason))
-    return `container "${name}" cannot be started: ${reason}: ${waiting.message ?? trouble ?? 'the kubelet does not say why'}`;
-  if (waiting) return trouble ?? beingPulled(events) ?? `container "${name}" is being prepared`;
-  return `container "${name}" runs and is not ready${trouble === undefined ? '' : `: ${trouble}`}`;
+    return `container "${name}" cannot be started: ${reason}: ${waiting.message ?? warning ?? 'no reason given'}`;
+  if (waiting) return warning ?? beingPulled(events) ?? `container "${name}" is being prepared`;
+  return `container "${name}" runs and is not ready${warning === undefined ? '' : `: ${warning}`}`;
 }
 
-/** A registry that nobody reaches keeps the kubelet waiting for half a minute before it says so. */
+/** The kubelet takes half a minute to report an unreachable registry. Until then there is only this event. */
 function beingPulled(events: readonly PodEvent[]): string | undefined {
   const { reason, message = '' } =
     events.findLast((event) => /^Pull(ing|ed)$/.test(event.reason ?? '')) ?? {};
   return reason === 'Pulling' ? `${message.replace(/^Pulling /, '')} is being pulled` : undefined;
 }
 
-/** While the kubelet pauses between two attempts only its event still has the registry's words. */
+/** During the kubelet's back-off, only the event still has the registry's error message. */
 function noImage({ image, state }: ContainerSeen, events: readonly PodEvent[]): string {
   const event = events.findLast(({ message = '' }) => /^Failed to pull image/.test(message));
   const { reason = '', message } = state?.waiting ?? {};
   const words = event?.message ?? (message ? `${reason}: ${message}` : reason);
-  return `image "${image ?? ''}" cannot be had: ${words.replace(/^Failed to pull image "[^"]*": /, '')}`;
+  return `image "${image ?? ''}" cannot be pulled: ${words.replace(/^Failed to pull image "[^"]*": /, '')}`;
 }
 
 function endedText(
@@ -104,20 +104,19 @@ function endedText(
   restarts: number,
   events: readonly PodEvent[],
 ): string {
-  const how =
-    reason === 'OOMKilled' ? `${exitCode} (it needed more memory than it may have)` : exitText(exitCode);
+  const how = reason === 'OOMKilled' ? `${exitCode} (it exceeded its memory limit)` : exitText(exitCode);
   const times = restarts > 1 ? `, ${restarts} times` : '';
   const words = lastWords(message);
-  // One that fails its liveness probe is ended by the kubelet and does not know why.
+  // A container that the kubelet kills for a failed liveness probe logs no reason.
   const killed = events.findLast(({ reason: what }) => what === 'Killing' || what === 'Unhealthy');
   const because = words === '' ? killed?.message : words;
-  const told = exitCode === 0 ? 'it ended by itself, and shall go on running' : 'it said nothing';
-  return `container "${name}" ended with ${how}${times}: ${because ?? told}${evidence(message)}`;
+  const fallback = exitCode === 0 ? 'it exited, but a service must keep running' : 'it wrote no output';
+  return `container "${name}" ended with ${how}${times}: ${because ?? fallback}${evidence(message)}`;
 }
 
-function lastTrouble(events: readonly PodEvent[]): string | undefined {
+function lastWarning(events: readonly PodEvent[]): string | undefined {
   const message = events.findLast((event) => event.type === 'Warning' && event.message)?.message;
-  // The kubelet says that a folder is none, of one that is made once they are there.
+  // The kubelet reports a missing hostPath until the node's agent has the files and creates the directory.
   if (message?.includes(`${CREDENTIALS}/`))
     return "its node waits for the service's credentials to be signed";
   return message?.includes(`${SECRETS}/`) ? "its node waits for the service's secrets" : message;

@@ -1,12 +1,12 @@
-/** What a person can do about an answer of AWS. Where nothing stands here, only other code could mend it. */
+/** Advice for the AWS errors that a user can fix. Any other error needs a change to the code. */
 
-/** SDKs name some errors of some services with this at the end; AWS itself and other services do not. */
+/** The SDK adds this suffix to the error codes of some services. */
 const SUFFIX = /Exception$/;
 
-/** The code of an answer as AWS writes it: `DeleteConflict`, also where the SDK says `DeleteConflictException`. */
+/** The error code as AWS writes it: `DeleteConflict`, even if the SDK says `DeleteConflictException`. */
 export const answerCode = (name: string): string => name.replace(SUFFIX, '');
 
-/** The first that fits. A code that has several meanings is told apart by the words of its message. */
+/** The first match applies. A code with several meanings is distinguished by its message. */
 const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp])[] = [
   [
     /^InvalidParameterCombination$/,
@@ -20,45 +20,42 @@ const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp
   ],
   [
     /^(Vcpu|Instance)LimitExceeded$/,
-    'Ask for more vCPUs in Service Quotas (Amazon EC2, running on-demand instances), or take smaller machines',
+    'Request more vCPUs in Service Quotas (Amazon EC2, running on-demand instances), or use smaller instance types',
   ],
-  // These four are about one request, or pass by themselves.
+  // The four excluded limits apply to a single request, or are transient.
   [
     /^(?!Request|Concurrent|Tag|Filter).*(LimitExceeded|LimitsExceeded)$|^TooManyHostedZones$|^DelegationSetNotAvailable$/,
-    'Ask for more in Service Quotas, or remove what is no longer needed',
+    'Request an increase in Service Quotas, or remove what is no longer needed',
   ],
-  [
-    /^PendingVerification$/,
-    'AWS is still checking the account, which takes minutes, at times hours: wait for its mail',
-  ],
+  [/^PendingVerification$/, 'AWS is still verifying the account, which can take hours: wait for its email'],
   [
     /^(Blocked|OptInRequired)$/,
-    'The account cannot be used yet: look at what AWS Support wrote to its owner',
+    'The account cannot be used yet: read the message from AWS Support to its owner',
   ],
   [
     /^(Server\.)?Insufficient(Instance|Host|Address)?Capacity$/,
-    'AWS has none left there at this moment: wait some minutes, or take another type or availability zone',
+    'AWS has no capacity there right now: wait a few minutes, or use another instance type or availability zone',
   ],
   [
     /^Client\.(InternalError|InvalidKMSKey\.\w+)$/,
-    'EC2 cannot use the KMS key that volumes are encrypted with: look at its state and its policy',
+    'EC2 cannot use the KMS key that encrypts the volumes: check its state and its policy',
   ],
-  [/^Unsupported$/, 'Take an instance type that this availability zone has'],
+  [/^Unsupported$/, 'Use an instance type that this availability zone offers'],
   [/^InsufficientFreeAddressesInSubnet$/, 'The subnet is full: remove machines that are no longer needed'],
   [/^OperationNotPermitted$/, 'Turn off its termination or deletion protection'],
-  [/^RequestTimeTooSkewed$/, 'Set the clock of the computer that asks'],
+  [/^RequestTimeTooSkewed$/, 'Correct the clock of the computer that sent the request'],
   [
     /^(UnauthorizedOperation|AccessDenied|AuthFailure|RequestExpired|ExpiredToken|InvalidToken|InvalidClientTokenId|InvalidAccessKeyId|UnrecognizedClient|SignatureDoesNotMatch|MissingAuthenticationToken)$/,
-    'Use credentials that are valid and may do this',
+    'Use valid credentials that have this permission',
   ],
 ];
 
-/** One sentence without its full stop; undefined where a person can do nothing. */
+/** Returns one sentence without a full stop, or `undefined` if the user can do nothing. */
 export const remedyOf = (code: string, message = ''): string | undefined =>
   REMEDIES.find(([codes, , words]) => codes.test(answerCode(code)) && (words?.test(message) ?? true))?.[1];
 
-/** What was said, and what a person can do about it. */
-export function withRemedy(said: string, code: string): string {
-  const remedy = remedyOf(code, said);
-  return remedy === undefined ? said : `${said.replace(/[.\s]+$/, '')}. ${remedy}, then try again.`;
+/** Appends the remedy, if there is one, to an error message. */
+export function withRemedy(errorText: string, code: string): string {
+  const remedy = remedyOf(code, errorText);
+  return remedy === undefined ? errorText : `${errorText.replace(/[.\s]+$/, '')}. ${remedy}, then try again.`;
 }

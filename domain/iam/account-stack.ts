@@ -1,6 +1,6 @@
 /**
- * What an account has before the first zone, as a template of CloudFormation: the zone store, the key that seals secrets, the
- * environment's hosted zone, and a role for each worker with its policy.
+ * The CloudFormation template that prepares an account for its first zone: the zone store, the KMS key for secrets, the
+ * environment's hosted zone, and an IAM role and policy for each worker.
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/
  */
 import { workerRole } from '../aws/account-names.ts';
@@ -9,17 +9,17 @@ import { POLICY_HOSTS, WORKER_ROLES } from '../aws/worker-roles.ts';
 import { SEALING_KEY } from '../store/keys.ts';
 import { managedPolicies, type PolicyPlace } from './worker-policies.ts';
 
-/** One for each account: names of policies and roles are the account's, whatever the region. */
+/** The stack's name. An account has only one stack, because IAM names are global across regions. */
 export const STACK = 'zonewright';
 
-/** What outlives the stack, and may have been there before it. */
+/** Resources that are retained when the stack is deleted, and that may exist before it is created. */
 export const LASTING = ['Store', 'SealingKey', 'Domain'] as const;
 export type Lasting = (typeof LASTING)[number];
 
 export interface AccountSpec extends PolicyPlace {
-  /** Of the environment. */
+  /** The environment's domain. */
   readonly domain: string;
-  /** There already, made by somebody else: left as it is. */
+  /** Resources that already exist outside the stack. The template leaves them out. */
   readonly present: readonly Lasting[];
 }
 
@@ -39,12 +39,12 @@ export interface StackTemplate {
   readonly Outputs: Readonly<Record<string, { readonly Value: unknown }>>;
 }
 
-/** A list of ARNs, kept from one update to the next. */
+/** The stack parameter that lists the ARNs that may assume the worker roles. Updates keep its value. */
 export const TRUSTED = 'Trusted';
 
 export function accountStack(spec: AccountSpec): StackTemplate {
   const parts = { Store: store(spec), SealingKey: sealingKey(), Domain: hostedZone(spec) };
-  const lasting = LASTING.filter((one) => !spec.present.includes(one)).map((one) => parts[one]);
+  const retained = LASTING.filter((one) => !spec.present.includes(one)).map((one) => parts[one]);
   return {
     AWSTemplateFormatVersion: '2010-09-09',
     Description: `What zonewright needs for the environment ${spec.domain}`,
@@ -58,7 +58,7 @@ export function accountStack(spec: AccountSpec): StackTemplate {
     Conditions: {
       OthersAreTrusted: { 'Fn::Not': [{ 'Fn::Equals': [{ 'Fn::Join': ['', { Ref: TRUSTED }] }, ''] }] },
     },
-    Resources: Object.assign({}, ...lasting, policies(spec), roles(spec)) as StackTemplate['Resources'],
+    Resources: Object.assign({}, ...retained, policies(spec), roles(spec)) as StackTemplate['Resources'],
     Outputs: {
       Bucket: { Value: spec.bucket },
       ...(spec.present.includes('Domain')
@@ -68,15 +68,15 @@ export function accountStack(spec: AccountSpec): StackTemplate {
   };
 }
 
-/** Whatever becomes of the stack; what a first attempt made that has failed goes with it. */
-const KEPT = { DeletionPolicy: 'RetainExceptOnCreate', UpdateReplacePolicy: 'Retain' } as const;
+/** Retains a resource, except when the stack's first creation is rolled back. */
+const RETAIN = { DeletionPolicy: 'RetainExceptOnCreate', UpdateReplacePolicy: 'Retain' } as const;
 
 const store = ({ bucket, region }: AccountSpec): Record<string, StackResource> => {
   const arn = `arn:${partitionOf(region)}:s3:::${bucket}`;
   return {
     Store: {
       Type: 'AWS::S3::Bucket',
-      ...KEPT,
+      ...RETAIN,
       Properties: {
         BucketName: bucket,
         VersioningConfiguration: { Status: 'Enabled' },
@@ -95,7 +95,7 @@ const store = ({ bucket, region }: AccountSpec): Record<string, StackResource> =
     },
     StorePolicy: {
       Type: 'AWS::S3::BucketPolicy',
-      ...KEPT,
+      ...RETAIN,
       Properties: {
         Bucket: { Ref: 'Store' },
         PolicyDocument: {
@@ -118,21 +118,21 @@ const store = ({ bucket, region }: AccountSpec): Record<string, StackResource> =
 const sealingKey = (): Record<string, StackResource> => ({
   SealingKey: {
     Type: 'AWS::KMS::Key',
-    ...KEPT,
+    ...RETAIN,
     Properties: { Description: 'Seals secrets of zones', EnableKeyRotation: true },
   },
   SealingKeyAlias: {
     Type: 'AWS::KMS::Alias',
-    ...KEPT,
+    ...RETAIN,
     Properties: { AliasName: SEALING_KEY, TargetKeyId: { Ref: 'SealingKey' } },
   },
 });
 
 const hostedZone = ({ domain }: AccountSpec): Record<string, StackResource> => ({
-  Domain: { Type: 'AWS::Route53::HostedZone', ...KEPT, Properties: { Name: domain } },
+  Domain: { Type: 'AWS::Route53::HostedZone', ...RETAIN, Properties: { Name: domain } },
 });
 
-/** `zone-proxy` is `ZoneProxy`: names within a template are letters and digits. */
+/** Turns `zone-proxy` into `ZoneProxy`, because logical ids allow only letters and digits. */
 const logicalName = (name: string): string =>
   name.replace(/(^|-)(\w)/g, (_, _dash, letter: string) => letter.toUpperCase());
 

@@ -1,4 +1,4 @@
-/** IAM policies of the workers, made of what each kind of resource declares that it calls. */
+/** The IAM policies of the workers, built from the actions that each resource kind declares. */
 import { boundaryArn } from '../aws/account-names.ts';
 import { PULLING } from '../aws/ecr.ts';
 import { partitionOf } from '../aws/partitions.ts';
@@ -23,20 +23,20 @@ export function workerPolicy(host: PolicyHost, place: PolicyPlace): Policy {
   const actions = kinds
     .filter((kind) => hostOf(kind) === host)
     .flatMap((kind): readonly string[] => resources[kind].actions);
-  const reaches = Map.groupBy(new Set([...actions, ...ALSO[host]]), (action) =>
-    JSON.stringify(reachOf(action, host, place)),
+  const actionsByScope = Map.groupBy(new Set([...actions, ...EXTRA_ACTIONS[host]]), (action) =>
+    JSON.stringify(scopeOfAction(action, host, place)),
   );
-  const allowed = [...reaches].map(([reach, Action]): PolicyStatement => ({
+  const allowed = [...actionsByScope].map(([scope, Action]): PolicyStatement => ({
     Effect: 'Allow',
     Action: Action.toSorted(),
-    ...(JSON.parse(reach) as Reach),
+    ...(JSON.parse(scope) as Reach),
   }));
   return {
     Version: '2012-10-17',
     Statement: [
       ...allowed,
       storeKeys(place),
-      ...(host === 'zone' ? [...cloudStatements(CLOUD_ROLES, place), neverByMachines(place)] : []),
+      ...(host === 'zone' ? [...cloudStatements(CLOUD_ROLES, place), machineDenyStatement(place)] : []),
       ...(host === 'aws' ? [tagsAtCreation(place), volumeKeys(place)] : []),
     ],
   };
@@ -65,8 +65,8 @@ const hostOf = (kind: Kind): PolicyHost | undefined => {
   return (ZONE_KINDS as readonly Kind[]).includes(kind) ? undefined : 'aws';
 };
 
-/** Whatever role somebody gives to a machine: who signs, who may change a zone, and what it is made of. */
-const neverByMachines = ({ region, bucket }: PolicyPlace): PolicyStatement => ({
+/** No machine, whatever its role, may overwrite a zone's CAs, fence or manifest. */
+const machineDenyStatement = ({ region, bucket }: PolicyPlace): PolicyStatement => ({
   Effect: 'Deny',
   Action: ['s3:PutObject'],
   Resource: ['pki/*', 'fence.json', 'manifest.json'].map(
@@ -77,13 +77,11 @@ const neverByMachines = ({ region, bucket }: PolicyPlace): PolicyStatement => ({
 const tagsAtCreation = (place: PolicyPlace): PolicyStatement => ({
   Effect: 'Allow',
   Action: ['ec2:CreateTags'],
-  ...MACHINERY(place),
+  ...EC2_RESOURCES(place),
   Condition: { Null: { 'ec2:CreateAction': 'false' } },
 });
 
-// What hosts need beside what the kinds of resources declare.
-
-/** Folders of the zone store that a host works in. */
+/** The prefixes in the zone store that each worker can read and write. */
 const FOLDERS: Readonly<Record<PolicyHost, readonly string[]>> = {
   aws: ['*'],
   pki: ['zones/*', 'machines/*', 'secrets/*'],
@@ -92,11 +90,11 @@ const FOLDERS: Readonly<Record<PolicyHost, readonly string[]>> = {
   zone: ['*'],
 };
 
-/** Those that it only reads. */
+/** The prefixes that a worker can only read. */
 const READS: Readonly<Partial<Record<PolicyHost, readonly string[]>>> = { keeper: ['operations/*'] };
 
-/** Beside what kinds declare: what acts and looks of the host call. */
-const ALSO: Readonly<Record<PolicyHost, readonly string[]>> = {
+/** The actions that each worker's mutations and queries need, beyond those that resource kinds declare. */
+const EXTRA_ACTIONS: Readonly<Record<PolicyHost, readonly string[]>> = {
   aws: [
     's3:ListBucket',
     's3:GetObjectVersion',
@@ -113,7 +111,7 @@ const ALSO: Readonly<Record<PolicyHost, readonly string[]>> = {
     's3:PutObject',
     's3:AbortMultipartUpload',
     ...PULLING,
-    // For certificates by DNS.
+    // For DNS-01 certificate challenges.
     'route53:ListHostedZonesByName',
     'route53:ListResourceRecordSets',
     'route53:GetChange',
@@ -121,9 +119,7 @@ const ALSO: Readonly<Record<PolicyHost, readonly string[]>> = {
   ],
 };
 
-// What an action may touch: whatever the first rule that knows it names. One that no rule knows is a fault of this table.
-
-/** Where the workers work. */
+/** The region, account and zone store that a policy is for. */
 export interface PolicyPlace {
   readonly region: string;
   readonly accountId: string;
@@ -142,13 +138,13 @@ const arn = (service: string, path: string) => (place: PolicyPlace) =>
 const to =
   (...names: readonly ((place: PolicyPlace) => string)[]) =>
   (place: PolicyPlace): Reach => ({ Resource: names.map((name) => name(place)) });
-/** Actions that AWS knows no resource for. */
+/** For actions that do not support resource-level permissions. */
 const ANYWHERE = (): Reach => ({ Resource: ['*'] });
 
 // An action applies only to resources of its own types, so actions share statements: a managed policy has little room.
 const ROLES = to(arn('iam', ':ACCOUNT:role/zonewright/*'));
 /** ARNs of images and snapshots have no account. */
-const MACHINERY = to(arn('ec2', 'REGION:ACCOUNT:*/*'), arn('ec2', 'REGION::*/*'));
+const EC2_RESOURCES = to(arn('ec2', 'REGION:ACCOUNT:*/*'), arn('ec2', 'REGION::*/*'));
 const HOSTED = to(arn('route53', '::hostedzone/*'));
 const ROUTE53 = to(...['hostedzone', 'healthcheck', 'change'].map((type) => arn('route53', `::${type}/*`)));
 const RECORD_TYPES = 'route53:ChangeResourceRecordSetsRecordTypes';
@@ -158,12 +154,13 @@ const below = ({ region, bucket }: PolicyPlace, folders: readonly string[]): Rea
   Resource: folders.map((folder) => `arn:${partitionOf(region)}:s3:::${bucket}/${folder}`),
 });
 
+/** The resources and conditions of each action. The first matching rule applies, and every action must match one. */
 const RULES: readonly Rule[] = [
   [/^s3:ListBucket/, ({ region, bucket }) => ({ Resource: [`arn:${partitionOf(region)}:s3:::${bucket}`] })],
   [/^s3:GetObject$/, (place, host) => below(place, [...FOLDERS[host], ...(READS[host] ?? [])])],
   [/^s3:/, (place, host) => below(place, FOLDERS[host])],
   [/^iam:(ListRoles|ListInstanceProfiles)$/, ANYWHERE],
-  // IAM knows no path of what is not there yet, and denies it to whoever may only look below one.
+  // An entity that does not exist has no path, so a policy limited to a path would deny checking for it.
   [
     /^iam:(GetInstanceProfile|GetRole|GetRolePolicy|ListRoleTags)$/,
     to(arn('iam', ':ACCOUNT:role/*'), arn('iam', ':ACCOUNT:instance-profile/*')),
@@ -191,14 +188,14 @@ const RULES: readonly Rule[] = [
   [/^elasticloadbalancing:/, to(arn('elasticloadbalancing', `REGION:ACCOUNT:*/${BALANCER_PREFIX}*`))],
   [/^ec2:Describe/, ANYWHERE],
   [
-    // What somebody else made is neither stopped nor removed, nor tagged as ours.
+    // Workers cannot stop, delete or tag resources that zonewright did not create.
     NEEDS_OUR_TAG,
     (place) => ({
-      ...MACHINERY(place),
+      ...EC2_RESOURCES(place),
       Condition: { Null: { 'aws:ResourceTag/zonewright:operation': 'false' } },
     }),
   ],
-  [/^ec2:/, MACHINERY],
+  [/^ec2:/, EC2_RESOURCES],
   [/^route53:(Create|List(?!ResourceRecordSets|TagsForResource))/, ANYWHERE],
   [
     /^route53:ChangeResourceRecordSets$/,
@@ -208,14 +205,14 @@ const RULES: readonly Rule[] = [
         : ROUTE53(place),
   ],
   [/^route53:/, ROUTE53],
-  // Registries of other accounts as well; a role names those that its zone may run images of.
+  // Includes registries of other accounts. Each zone's role narrows this to the registries that it uses.
   [/^ecr:GetAuthorizationToken$/, ANYWHERE],
   [/^ecr:/, to(arn('ecr', '*:*:repository/*'))],
   [/^kms:(CreateKey|ListAliases)$/, ANYWHERE],
   [/^kms:CreateAlias$/, to(arn('kms', `REGION:ACCOUNT:${SEALING_KEY}`), arn('kms', 'REGION:ACCOUNT:key/*'))],
   [/^kms:TagResource$/, KEYS],
   [
-    // One that was made twice, never that which seals.
+    // Only a key without an alias, left over from a duplicate creation. Never the key that encrypts secrets.
     /^kms:ScheduleKeyDeletion$/,
     (place) => ({ ...KEYS(place), Condition: { Null: { 'kms:ResourceAliases': 'true' } } }),
   ],
@@ -228,8 +225,8 @@ const RULES: readonly Rule[] = [
   ],
 ];
 
-function reachOf(action: string, host: PolicyHost, place: PolicyPlace): Reach {
-  const [, reach] = RULES.find(([actions]) => actions.test(action)) ?? [];
-  if (reach === undefined) throw new Error(`No rule says what "${action}" may touch`);
-  return reach(place, host);
+function scopeOfAction(action: string, host: PolicyHost, place: PolicyPlace): Reach {
+  const [, scope] = RULES.find(([actions]) => actions.test(action)) ?? [];
+  if (scope === undefined) throw new Error(`No policy rule defines the resources for the action "${action}"`);
+  return scope(place, host);
 }

@@ -1,15 +1,15 @@
 /**
- * Archives of recipes: what is in them and where they, and what bakes leave behind, lie in the zone store.
+ * Recipe archives, and the zone store keys of archives and bake results.
  *
- * An archive holds `recipe.json`, `install.sh`, `units/<unit>` and, below `root/`, each file and each empty folder at its
- * place on the machine.
+ * An archive holds `recipe.json`, `install.sh`, `units/<unit>` and, below `root/`, each file and empty folder at its
+ * path on the machine.
  */
 export interface ArchiveEntry {
-  /** Path in the archive, with forward slashes. That of an empty folder ends with one. */
+  /** The path in the archive, with forward slashes. An empty folder's path ends with a slash. */
   readonly path: string;
   readonly mode: number;
   readonly bytes: number;
-  /** Of the contents, in hexadecimal. */
+  /** The SHA-256 of the contents, in hexadecimal. */
   readonly sha256: string;
 }
 
@@ -32,17 +32,15 @@ export function canonicalListing(entries: readonly ArchiveEntry[]): string {
 
 export const recipeKey = (digest: string): string => `recipes/${digest}.tar.gz`;
 
-/** Below it the builders of a bake write, each in a folder of its attempt (unless told otherwise, its instance id). */
+/** The prefix to which a bake's builders write. Each attempt has a folder, named after its instance id by default. */
 export const bakePrefix = (bakeId: string): string => `bakes/${bakeId}/`;
-/** Written again and again while it works. */
+/** The builder rewrites this object periodically while it runs. */
 export const bakeLogKey = (bakeId: string, attempt: string): string => `${bakePrefix(bakeId)}${attempt}/log`;
-/** Written once, last. */
+/** The builder writes this object once, at the end. */
 export const bakeResultKey = (bakeId: string, attempt: string): string =>
   `${bakePrefix(bakeId)}${attempt}/result.json`;
 
-/** Below it the machine of a boot test writes, in a folder of its own instance id. */
+/** The prefix to which a boot test writes, in a folder named after its instance id. */
 export const bootTestPrefix = (bakeId: string): string => `bakes/${bakeId}/test/`;
-export const bootTestLogKey = (bakeId: string, instanceId: string): string =>
-  `${bootTestPrefix(bakeId)}${instanceId}/log`;
 export const bootTestResultKey = (bakeId: string, instanceId: string): string =>
   `${bootTestPrefix(bakeId)}${instanceId}/result.json`;

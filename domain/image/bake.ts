@@ -3,14 +3,17 @@ import { canonicalJson, sha256Hex } from '../hash.ts';
 import { EXTRAS } from '../recipe.ts';
 import { rootVolume } from '../volume.ts';
 
-/** Raised when what the builder does with the same recipe changes, so that nothing older is taken for it. */
+/**
+ * Increment this when the builder would produce a different image from the same recipe, so that old images are not
+ * reused.
+ */
 export const BAKE_FORMAT = 2;
 
-/** What makes two bakes the same bake. */
+/** The inputs that identify a bake. */
 export const bakeContentSchema = z.strictObject({
   accountId: z.string().regex(/^\d{12}$/, 'twelve digits'),
   region: z.string().min(1),
-  /** The AMI that the recipe is applied to, by id: a name can come to mean another image. */
+  /** The source AMI. It is given by id, because a name can later refer to another image. */
   sourceImageId: z.string().startsWith('ami-'),
   recipe: z.strictObject({
     name: z.string(),
@@ -18,12 +21,12 @@ export const bakeContentSchema = z.strictObject({
     archiveSha256: z.string().regex(/^[0-9a-f]{64}$/),
     architecture: z.enum(['x86_64', 'arm64']),
     instanceType: z.string(),
-    /** Of the builder, and so of the image. */
+    /** The root volume of the builder, and therefore of the image. */
     rootVolume: rootVolume.optional(),
     options: z.strictObject({ encrypted: z.boolean(), imdsV2Only: z.boolean() }),
-    /** What zones may ask for and the recipe would have, but was left out; nothing without it. */
+    /** Optional features of the recipe that were left out of the image. Default: none. */
     lacks: z.array(z.enum(EXTRAS)).optional(),
-    /** Minor version, `1.36`, where the recipe says it. */
+    /** The Kubernetes minor version, such as `1.36`, if the recipe tests for one. */
     kubernetes: z.string().optional(),
     /** The release of the client that packed the agents, which can differ from that of the Temporal workers. */
     release: z.string().optional(),
@@ -31,7 +34,7 @@ export const bakeContentSchema = z.strictObject({
 });
 export type BakeContent = z.output<typeof bakeContentSchema>;
 
-/** Id of a bake: the same content has the same id, whoever asks and whenever. */
+/** The id of a bake. It depends only on the content. */
 export function bakeId({ accountId, region, sourceImageId, recipe }: BakeContent): string {
   const { digest, architecture, options } = recipe;
   const text = canonicalJson({
@@ -46,21 +49,21 @@ export function bakeId({ accountId, region, sourceImageId, recipe }: BakeContent
   return sha256Hex(text).slice(0, 32);
 }
 
-/** Workflow id of a bake; concurrent callers meet there. */
+/** The workflow id of a bake. Concurrent requests for the same content share one workflow. */
 export const bakeWorkflowId = (content: BakeContent): string => `bake-${bakeId(content)}`;
 
 export interface BakeResult {
   readonly imageId: string;
   readonly bakeId: string;
-  /** True when the image had been baked and verified before. */
+  /** True if an existing verified image was reused. */
   readonly adopted: boolean;
 }
 
-/** What a builder leaves before it powers off. Written by the machine: evidence, to be parsed like any input. */
+/** The result that a builder uploads before it powers off. It comes from the machine, so it is untrusted. */
 export const bakeResultSchema = z.object({
   ok: z.boolean(),
   error: z.string().optional(),
-  /** The command that failed, where that is why, with the last lines that it said. */
+  /** The command that failed, if any, with the last lines of its output. */
   ended: z.object({ command: z.string(), code: z.number(), said: z.array(z.string()) }).optional(),
   /** End of the log of a bake that failed. */
   lastLines: z.array(z.string()).optional(),
@@ -68,7 +71,7 @@ export const bakeResultSchema = z.object({
 });
 export type BuilderResult = z.infer<typeof bakeResultSchema>;
 
-/** What the machine of a boot test leaves; `checks` is absent when it could not even begin. */
+/** The result of a boot test. `checks` is absent if the test could not start. */
 export const bootTestResultSchema = bakeResultSchema.extend({
   checks: z
     .array(z.object({ check: z.string(), ok: z.boolean(), problem: z.string().optional() }))

@@ -1,7 +1,7 @@
 /** Where a machine unpacks a recipe and runs its install script. Not in /run, which Debian mounts with noexec. */
 export const INSTALL_FOLDER = '/var/lib/zonewright-install';
 
-/** What of a builder is in no image, so that no two machines of one image are taken for one. Patterns as shells have them. */
+/** Shell patterns of the files that are deleted from the builder, so that machines of one image share no identity. */
 export const CLEANED = [
   '/etc/ssh/ssh_host_*',
   '/root/.ssh/authorized_keys',
@@ -20,8 +20,8 @@ export const CLEANED = [
   INSTALL_FOLDER,
 ];
 
-/** Written by the builder itself, or anew at each boot; of folders all that is in them. */
-const ANEW = [
+/** Paths that the builder overwrites, or that each boot recreates. A folder includes its contents. */
+const RECREATED = [
   '/etc/machine-id',
   '/etc/hostname',
   '/var/lib/dbus/machine-id',
@@ -35,11 +35,11 @@ const ANEW = [
   '/var/run',
 ];
 
-const REMOVED = new RegExp(`^(${[...CLEANED, ...ANEW].map(asExpression).join('|')})(/|$)`);
+const REMOVED = new RegExp(`^(${[...CLEANED, ...RECREATED].map(asExpression).join('|')})(/|$)`);
 
 function asExpression(pattern: string): string {
   return pattern.replaceAll('.', '\\.').replaceAll('*', '[^/]*');
 }
 
-/** Whether a file that a recipe puts at this path is still there when a machine boots from the image. */
+/** True if a file that a recipe puts at this path still exists on a machine booted from the image. */
 export const isKept = (path: string): boolean => !REMOVED.test(path);

@@ -12,9 +12,9 @@ import type { BakeContent } from './bake.ts';
 export const BAKE_TAG = 'zonewright:bake';
 /** The release whose agents are in the image. Images of 0.1.0 and 0.2.0 lack it. */
 export const RELEASE_TAG = 'zonewright:release';
-/** Agents that are in an image with their programs: other versions have others, and not every zone needs all. */
+/** The agents that the image contains. They vary by release and by the features that the zone needs. */
 export const AGENTS_TAG = 'zonewright:agents';
-/** Minor version of its Kubernetes, `1.36`; images of earlier versions have none. */
+/** The image's Kubernetes minor version, such as `1.36`. Images of earlier releases lack this tag. */
 export const KUBERNETES_TAG = 'zonewright:kubernetes';
 
 export const BUILDER: StepName<'instance'> = 'builder';
@@ -22,13 +22,13 @@ export const IMAGE: StepName<'image'> = 'image';
 export const TESTER: StepName<'instance'> = 'boot-test';
 
 export interface BakePlan {
-  /** Network and role; temporary. */
+  /** The temporary network and IAM role. */
   readonly surroundings: readonly PlannedStep[];
-  /** The machine that installs the recipe and powers off; temporary. */
+  /** The temporary machine that installs the recipe and powers off. */
   readonly builder: readonly PlannedStep[];
-  /** The image, made of the stopped builder; the result. */
+  /** The resulting image, created from the stopped builder. */
   readonly image: readonly PlannedStep[];
-  /** A machine booted from the image that tests it; temporary. */
+  /** The temporary machine that boots from the image and tests it. */
   readonly tester: readonly PlannedStep[];
   readonly verification: readonly PlannedStep[];
 }
@@ -40,7 +40,7 @@ export interface BakePlanInput extends Omit<Surroundings, 'region'> {
   readonly userData: { readonly builder: string; readonly tester: string };
 }
 
-/** Everything that a bake makes, decided before anything is made. */
+/** Plans every resource of a bake before any is created. */
 export function planBake(input: BakePlanInput): BakePlan {
   const { id, content, userData } = input;
   const name = `bake-${content.recipe.name}-${id.slice(0, 8)}`;
@@ -52,7 +52,7 @@ export function planBake(input: BakePlanInput): BakePlan {
       machine(BUILDER, `starting the builder of ${name}`, {
         imageId: content.sourceImageId,
         userData: userData.builder,
-        // What it is encrypted with, its snapshots and so the image are, too.
+        // The snapshots, and so the image, inherit the root volume's encryption.
         root: { encrypted: options.encrypted, ...(volume && { volume }) },
       }),
     ],
@@ -90,7 +90,7 @@ export function planBake(input: BakePlanInput): BakePlan {
   return plan;
 }
 
-/** Where an image comes from, as its tags say. */
+/** The tags that record an image's origin. */
 const lineage = (id: string, { sourceImageId, recipe }: BakeContent): Record<string, string> => ({
   [BAKE_TAG]: id,
   'zonewright:recipe': recipe.name,
@@ -107,7 +107,7 @@ const agentsIn = ({ lacks = [] }: BakeContent['recipe']): readonly string[] => {
   return Object.keys(AGENTS).filter((agent) => !without.includes(agent));
 };
 
-/** Whose programs come with what zones may ask for. */
+/** The agents that each optional feature adds. */
 const AGENTS_FOR: Readonly<Record<Extra, readonly string[]>> = {
   monitoring: Object.keys({ ...MONITORS, ...LOG_AGENTS }),
   signIn: ['sign-in'],
@@ -119,7 +119,7 @@ interface MachineParts {
   readonly root?: { readonly encrypted: boolean; readonly volume?: Volume };
 }
 
-/** Both machines live in the same surroundings and end by powering themselves off. */
+/** Plans the builder or the tester. Both use the same network and role, and power themselves off when done. */
 const machinePlanner =
   (name: string, instanceType: string) =>
   (step: StepName<'instance'>, summary: string, parts: MachineParts): PlannedStep => ({
@@ -140,9 +140,7 @@ const machinePlanner =
     summary,
   });
 
-// What builders live in while an image is baked: a network and a role, gone when it is.
-
-/** A network that only builders live in, so that a bake depends on nothing that others may change or delete. */
+/** Each bake has its own temporary VPC, so it depends on nothing that others can change or delete. */
 const VPC_CIDR = '10.255.0.0/26';
 
 const VPC: StepName<'vpc'> = 'network/vpc';

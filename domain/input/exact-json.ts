@@ -1,4 +1,7 @@
-/** JSON in which 64-bit integers keep every digit, as they do in Kubernetes. Beyond 2^53 they are `bigint`s. Needs Node's `JSON.rawJSON`. */
+/**
+ * JSON in which 64-bit integers keep every digit, as they do in Kubernetes. Beyond 2^53 they are `bigint`s. Needs
+ * Node's `JSON.rawJSON`.
+ */
 
 const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };
 

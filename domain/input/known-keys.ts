@@ -1,10 +1,10 @@
-/** What a schema expects at a place in a document. */
+/** Finds what a zod schema expects at a path in a document. */
 import type { z } from 'zod';
 
 type Schema = z.core.$ZodType;
 type AnySchema = z.core.$ZodTypes;
 
-/** The keys that a schema knows at a path; several schemas of a union are taken together. */
+/** The keys that a schema allows at a path, across all options of a union. */
 export function knownKeys(schema: Schema, path: readonly PropertyKey[]): string[] {
   const at = path.reduce<Schema[]>(schemasAt, [schema]).flatMap(alternatives);
   return [
@@ -20,7 +20,7 @@ export const schemasAt = (schemas: readonly Schema[], key: PropertyKey): Schema[
     return def.type === 'object' && Object.hasOwn(def.shape, key) ? (def.shape[String(key)] ?? []) : [];
   });
 
-/** What a schema is behind `optional`, `default` and the like; of a union, each of its options. */
+/** Unwraps `optional`, `default` and similar wrappers, and expands a union into its options. */
 export function alternatives(schema: Schema): AnySchema[] {
   const { def } = (schema as AnySchema)._zod;
   if (def.type === 'union') return def.options.flatMap(alternatives);

@@ -1,6 +1,6 @@
 /**
- * Limits on what users write; docs/files.md lists them. They apply where input enters, and never to stored documents or to
- * histories that are replayed.
+ * Limits on what users write; docs/files.md lists them. They apply where input enters, and never to stored documents or
+ * to histories that are replayed.
  */
 import type { InputIssue } from '../errors.ts';
 
@@ -11,7 +11,7 @@ export const LIMITS = {
   /** Empty ones included: each costs the parser as much as many tokens. */
   documents: 10_000,
   nesting: 64,
-  /** Of one list or one map. */
+  /** Entries in one list or map. */
   entries: 50_000,
   textLength: 1_000_000,
   /** Keys and values of a file once every alias is replaced by what it names. */
@@ -24,7 +24,7 @@ export const LIMITS = {
 
 const count = (limit: number): string => String(limit).replaceAll(/\B(?=(\d{3})+$)/g, ',');
 
-/** What a refusal says was expected, by the limit that was passed. */
+/** The "expected" text of an error, by the limit that was exceeded. */
 export const WITHIN: Readonly<Record<keyof typeof LIMITS, string>> = {
   fileBytes: `a file within the limit of ${LIMITS.fileBytes / 2 ** 20} MiB`,
   tokens: `a file within the limit of ${count(LIMITS.tokens)} YAML tokens (keys, values, punctuation, comments and line ends)`,
@@ -43,7 +43,7 @@ const LIMIT_OF_FIELD = new Map<string, keyof typeof LIMITS>([
   ...['actor', 'actorName', 'environment', 'zone', 'bucket'].map((field) => [field, 'nameLength'] as const),
 ]);
 
-/** The first thing in the input of a workflow or of an update that passes a limit, or that would be dropped. */
+/** The first value in a workflow's or an update's input that exceeds a limit, or that parsing would drop. */
 export function inputLimitIssue(input: unknown): InputIssue | undefined {
   for (const [field, value] of Object.entries(input ?? {})) {
     const issue = limitIssue(value, field, LIMIT_OF_FIELD.get(field) ?? 'textLength', 1);
@@ -59,7 +59,7 @@ function limitIssue(
   depth: number,
 ): InputIssue | undefined {
   // The value itself stays out of the issue, which a history may keep.
-  const passed = (limit: keyof typeof LIMITS, size: string): InputIssue => ({
+  const exceeded = (limit: keyof typeof LIMITS, size: string): InputIssue => ({
     path,
     value: size,
     source: size,
@@ -67,13 +67,13 @@ function limitIssue(
   });
   if (typeof value === 'string')
     return value.length > LIMITS[textLimit]
-      ? passed(textLimit, `${count(value.length)} characters`)
+      ? exceeded(textLimit, `${count(value.length)} characters`)
       : undefined;
   if (typeof value !== 'object' || value === null) return undefined;
-  if (depth > LIMITS.nesting) return passed('nesting', `level ${depth}`);
+  if (depth > LIMITS.nesting) return exceeded('nesting', `level ${depth}`);
   if (Object.hasOwn(value, '__proto__')) return { path, value: '__proto__', expected: RESERVED_KEY };
   const entries = Object.entries(value);
-  if (entries.length > LIMITS.entries) return passed('entries', `${count(entries.length)} entries`);
+  if (entries.length > LIMITS.entries) return exceeded('entries', `${count(entries.length)} entries`);
   for (const [key, inner] of entries) {
     const issue = limitIssue(
       inner,

@@ -5,7 +5,7 @@ import { invisibleCharacterIn, nearestWord } from '../text/spelling.ts';
 import { sourceTextOf } from './written-forms.ts';
 
 /**
- * Parses what a person or another program gave.
+ * Validates input from a user or another program.
  *
  * @param what what is being read, for the message: `examples/zone.yaml`, `the input of CreateZone`
  * @throws {InvalidInput} naming each path, its value and what was expected
@@ -19,11 +19,14 @@ export function parse<S extends z.ZodType>(schema: S, value: unknown, what: stri
   );
 }
 
-/** Fields of an object that are wrong by themselves, for rules between fields. */
+/** The top-level keys that already have an issue. Cross-field rules skip them. */
 export const wrongKeys = (issues: readonly { readonly path?: PropertyKey[] | undefined }[]) =>
   new Set(issues.flatMap(({ path = [] }) => path.slice(0, 1)));
 
-/** Has a rule between the fields of an object looked at, though some of them are wrong: people want to know all at once. */
+/**
+ * Refinement options that run a cross-field rule even if some fields are invalid, so the user sees all problems at
+ * once.
+ */
 export const EVEN_IF_WRONG = {
   when: ({ value }: { readonly value: unknown }) =>
     typeof value === 'object' && value !== null && !Array.isArray(value),
@@ -43,7 +46,7 @@ function describeIssue(issue: z.core.$ZodIssue, root: unknown, schema: z.ZodType
     }));
   }
   if (issue.code === 'invalid_union') {
-    const inner = furthest(issue.errors);
+    const inner = closestOption(issue.errors);
     if (inner) {
       return inner.flatMap((each) =>
         describeIssue({ ...each, path: [...issue.path, ...each.path] }, root, schema),
@@ -64,7 +67,7 @@ function describeIssue(issue: z.core.$ZodIssue, root: unknown, schema: z.ZodType
   ];
 }
 
-/** @param source how a file wrote the null */
+/** @param source the null as it was written in the file */
 function nullCause(source: string | undefined): string {
   if (source === undefined) return '';
   return source === ''
@@ -83,13 +86,13 @@ function noSuchKey(key: string, known: readonly string[]): string {
   return `no such key (is it misspelt?)${known.length > 0 ? `; known: ${known.join(', ')}` : ''}`;
 }
 
-/** Of a union's alternatives the one that the value came nearest to: its type was right and something in it is not. */
-const furthest = (errors: readonly (readonly z.core.$ZodIssue[])[]) =>
+/** The issues of the union option that came closest: one whose type matched, with the fewest issues. */
+const closestOption = (errors: readonly (readonly z.core.$ZodIssue[])[]) =>
   errors
     .filter((issues) => !issues.some((issue) => issue.path.length === 0 && issue.code === 'invalid_type'))
     .toSorted((a, b) => a.length - b.length)[0];
 
-/** A schema's own words come first; what zod would say by itself is said in ours. */
+/** Uses the schema's custom message if it has one, and otherwise rewords zod's default message. */
 function expectation(issue: z.core.$ZodIssue, value?: unknown): string {
   if (!/^(Invalid |Too |Unrecognized )/.test(issue.message) && issue.message !== 'Invalid input') {
     return issue.message;

@@ -1,6 +1,6 @@
 /**
- * The ordinary ways to write a value in a file, decided by what the schema expects at its place; docs/files.md lists them.
- * The schemas themselves stay strict, because they also read workflow inputs and stored documents.
+ * The ordinary ways to write a value in a file, decided by what the schema expects at its place; docs/files.md lists
+ * them. The schemas themselves stay strict, because they also read workflow inputs and stored documents.
  */
 import { z } from 'zod';
 import { alternatives } from './known-keys.ts';
@@ -43,7 +43,7 @@ function whenLeftOut(schemas: readonly Schema[]): { readonly data: unknown } | u
 /**
  * The value of a scalar at a place where one of `schemas` is expected.
  *
- * @param value what YAML makes of it
+ * @param value the value that YAML parsed
  * @param source its text in the file, without quotes
  */
 export function scalarFor(schemas: readonly Schema[], value: unknown, source: string): unknown {

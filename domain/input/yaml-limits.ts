@@ -1,15 +1,15 @@
 /**
- * Checks the limits of a YAML text on its lexemes, before it is parsed: the parser takes several times the lexer's time and
- * memory. For valid YAML no count here is above the exact one, which `yaml.ts` takes from the parsed nodes. The counts leave out
- * the entries that a merge adds, the implicit map in `[a: b]`, and aliases of an empty value.
+ * Checks the limits of a YAML text on its lexemes, before it is parsed: the parser takes several times the lexer's time
+ * and memory. For valid YAML no count here is above the exact one, which `yaml.ts` takes from the parsed nodes. The
+ * counts leave out the entries that a merge adds, the implicit map in `[a: b]`, and aliases of an empty value.
  */
 import { CST, Lexer } from 'yaml';
 import { LIMITS } from './limits.ts';
 
-/** Makes the error for a limit that is passed at an offset of the text. */
+/** Creates the error for a limit that is exceeded at an offset in the text. */
 type Refuse = (limit: keyof typeof LIMITS, at: number) => Error;
 
-/** Of a node with its aliases expanded. */
+/** The size of a node with its aliases expanded. */
 export interface Size {
   values: number;
   characters: number;
@@ -59,7 +59,7 @@ interface Collection {
   /** The column of its entries; `undefined` in brackets, where indentation means nothing. */
   readonly indent: number | undefined;
   entries: number;
-  /** Of its deepest entry. */
+  /** The depth of its deepest entry. */
   depth: number;
   /** The current key is `<<`. */
   isMerging: boolean;

@@ -1,4 +1,6 @@
-/** Reads what users write as YAML or JSON, the same way in every file, and in time that grows linearly with its size. */
+/**
+ * Reads what users write as YAML or JSON, the same way in every file, and in time that grows linearly with its size.
+ */
 import {
   Composer,
   isAlias,
@@ -31,19 +33,19 @@ interface Problem {
 type Refuse = (problems: readonly Problem[]) => InvalidInput;
 
 /**
- * What a text or the bytes of a file hold, unchecked: YAML 1.2, so that "no" is text, with the merge keys of 1.1. What the
- * parser only warns of is refused too, because it would not be read as it was meant.
+ * Parses text or file bytes without validating them. It is YAML 1.2, so "no" is a string, plus the merge keys of 1.1.
+ * Parser warnings are errors too, because the value would not be what the user meant.
  *
  * @param where how to name the text in messages, e.g. its file
- * @param schema what the result will be checked with. It decides whether `0022` is text or a number, and the other forms of
- * `written-forms.ts`.
- * @throws {InvalidInput} naming every line that cannot be read, or the limit that the text passes
+ * @param schema what the result will be checked with. It decides whether `0022` is text or a number, and the other
+ *   forms of `written-forms.ts`.
+ * @throws {InvalidInput} naming every line that cannot be read, or the limit that the text exceeds
  */
 export function parseYaml(source: string | Uint8Array, where: string, schema?: Schema): unknown {
   return read(source, where, schema, 1)[0] ?? null;
 }
 
-/** The same for a file of several documents. Empty documents are left out. */
+/** `parseYaml` for a file with several documents. Empty documents are left out. */
 export function parseYamlDocuments(source: string | Uint8Array, where: string, schema?: Schema): unknown[] {
   return read(source, where, schema, Infinity);
 }
@@ -52,7 +54,7 @@ function read(
   source: string | Uint8Array,
   where: string,
   schema: Schema | undefined,
-  most: number,
+  maxDocuments: number,
 ): unknown[] {
   if (source.length > LIMITS.fileBytes)
     throw new InvalidInput(where, [{ path: 'file', value: where, expected: WITHIN.fileBytes }]);
@@ -67,14 +69,16 @@ function read(
   for (const { contents } of documents) tree.add(contents);
   const problems = [
     ...all.flatMap(syntaxProblems),
-    ...documents.slice(most, most + 1).map(({ range }) => ({ at: range[0], expected: ONE_DOCUMENT })),
+    ...documents
+      .slice(maxDocuments, maxDocuments + 1)
+      .map(({ range }) => ({ at: range[0], expected: ONE_DOCUMENT })),
     ...tree.problems,
   ];
   if (problems.length > 0) throw refuse([...problems, ...noBreakSpaceIn(text)]);
   return documents.map(({ contents }) => tree.value(contents, schema === undefined ? [] : [schema]));
 }
 
-/** By its first bytes: Windows marks text that it saves as UTF-16. */
+/** Detects the byte order mark with which Windows saves UTF-16. */
 const encodingOf = ([first, second]: Uint8Array): string =>
   first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
 
@@ -91,7 +95,7 @@ function decoded(bytes: Uint8Array, where: string): string {
 }
 
 /** A text with more stray tokens than this is not YAML, and the rest of it is not read. */
-const MOST_ERRORS = 100;
+const MAX_ERRORS = 100;
 
 /** Parses one lexeme at a time, so that it can stop early in a text that is not YAML. */
 function tokensOf(text: string, refuse: Refuse): CST.Token[] {
@@ -103,7 +107,7 @@ function tokensOf(text: string, refuse: Refuse): CST.Token[] {
     const at = parser.offset;
     for (const token of parser.next(lexeme)) {
       tokens.push(token);
-      if (token.type === 'error' && ++errors > MOST_ERRORS) return tokens;
+      if (token.type === 'error' && ++errors > MAX_ERRORS) return tokens;
     }
     // The stack also holds the document and a scalar. `Tree` checks the limit exactly.
     if (parser.stack.length > LIMITS.nesting + 2) throw refuse([{ at, expected: WITHIN.nesting }]);
@@ -129,7 +133,9 @@ const syntaxProblems = ({ errors, warnings }: Document.Parsed): Problem[] =>
     expected: EXPECTED[code] ?? `YAML (${message})`,
   }));
 
-/** After a key or as indentation it is the likely cause of a problem that the parser reports some lines later. */
+/**
+ * A no-break space after a key or in indentation is the likely cause of an error that the parser reports lines later.
+ */
 function noBreakSpaceIn(text: string): Problem[] {
   const at = text.search(/^ *(- )?([\w.-]+:|-)?\u00A0/m);
   return at < 0 ? [] : [{ at, expected: 'an ordinary space' }];
@@ -138,13 +144,16 @@ function noBreakSpaceIn(text: string): Problem[] {
 const offsetOf = (node: unknown): number => (node as Node | null)?.range?.[0] ?? 0;
 const isMerge = ({ key }: Pair): boolean => isScalar(key) && key.type === 'PLAIN' && key.source === '<<';
 
-/** The nodes of a file. `add` resolves aliases and merges and measures the result without expanding it; `value` expands it. */
+/**
+ * The nodes of a file. `add` resolves aliases and merges and measures the result without expanding it; `value` expands
+ * it.
+ */
 class Tree {
-  /** What the grammar allows and none of our files can hold. */
+  /** Constructs that are valid YAML, but not allowed in our files. */
   readonly problems: Problem[] = [];
   readonly #anchors = new Map<string, Node>();
   readonly #targets = new Map<unknown, Node>();
-  /** Of nodes with an anchor, once they are complete. */
+  /** The sizes of anchored nodes, once they are complete. */
   readonly #sizes = new Map<Node, Size>();
   readonly #fields = new Map<unknown, ReadonlyMap<string, unknown>>();
   readonly #refuse: Refuse;
@@ -204,7 +213,7 @@ class Tree {
       const size = target && this.#sizes.get(target);
       if (target === undefined)
         this.#report(node, `an anchor "&${node.source}" further up; text that begins with "*" needs quotes`);
-      else if (size === undefined) this.#report(node, 'an alias outside of what it names');
+      else if (size === undefined) this.#report(node, 'an alias outside the node that it refers to');
       else this.#targets.set(node, target);
       this.#count(node, size?.values ?? 0, size?.characters ?? 0);
       return size?.depth ?? 0;
@@ -256,7 +265,7 @@ class Tree {
     const node = this.#resolved(key);
     const text = isScalar(node) && (node.source !== '' || node.value !== null) ? node.source : undefined;
     if (text === undefined)
-      this.#report(key, 'a key that is text, in quotes where it could be something else');
+      this.#report(key, 'a key that is text, in quotes if YAML could read it as another type');
     if (text === '__proto__' && this.#hasSchema) this.#report(key, RESERVED_KEY);
     return text ?? '';
   }

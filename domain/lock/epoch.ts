@@ -1,44 +1,47 @@
-/** The time of a zone: it begins anew when the zone is adopted, and what is of a former one changes nothing any more. */
+/**
+ * A zone's epoch. Adopting the zone starts a new one, and operations from an earlier epoch can no longer change the
+ * zone.
+ */
 
 const ADOPTION = 'AdoptZone';
 
-interface Asking {
+interface EpochRequest {
   readonly type: string;
   /** ISO 8601, both. */
   readonly askedAt: string;
   readonly startedAt?: string | undefined;
 }
 
-interface Kept {
+interface ZoneOwnership {
   readonly zone: string;
-  /** When its epoch began, ISO 8601; absent for a zone that was never adopted. */
+  /** When the current epoch began, ISO 8601; absent if the zone was never adopted. */
   readonly adopted?: string | undefined;
-  /** Id of the Temporal namespace whose keeper decides. */
+  /** The id of the Temporal namespace whose lock manager owns the zone. */
   readonly namespace?: string | undefined;
 }
 
-/** Who adopts a zone comes in before all others that stand in line: they may be of a former time. */
-export const isAdoption = ({ type }: Pick<Asking, 'type'>): boolean => type === ADOPTION;
+/** An adoption goes ahead of all queued operations, because they may belong to an earlier epoch. */
+export const isAdoption = ({ type }: Pick<EpochRequest, 'type'>): boolean => type === ADOPTION;
 
 /**
- * Why an operation that asks is not of the zone's present time; undefined for one that is.
+ * Why a lock request does not belong to the zone's current epoch; `undefined` if it does.
  *
- * @param namespace id of the Temporal namespace that it runs in
+ * @param namespace the id of the Temporal namespace in which the operation runs
  */
-export function notOfNow(zone: Kept, request: Asking, namespace: string): string | undefined {
+export function notOfNow(zone: ZoneOwnership, request: EpochRequest, namespace: string): string | undefined {
   if (isAdoption(request)) return undefined;
   if (zone.namespace !== undefined && zone.namespace !== namespace)
-    return `another Temporal keeps it; if that one is gone for good, "zonewright zone adopt ${zone.zone}" takes the zone over`;
+    return `another Temporal namespace manages it; if that namespace is permanently gone, "zonewright zone adopt ${zone.zone}" takes the zone over`;
   if (zone.adopted !== undefined && (request.startedAt ?? request.askedAt) < zone.adopted)
     return `it was adopted at ${zone.adopted}, after this operation had been started; start it again`;
   return undefined;
 }
 
 /**
- * Whose a zone is once its next state is written. It stays another Temporal's until the lease that raises its epoch: an
- * adoption that is aborted before has taken nothing over.
+ * The namespace that owns a zone after its next state is written. Ownership changes only with the lease that raises the
+ * epoch, so an adoption that is aborted earlier changes nothing.
  *
- * @param own id of the namespace that writes
+ * @param own the id of the namespace that writes the state
  */
 export const keptBy = (
   before: { readonly epoch: number; readonly namespace?: string | undefined },

@@ -1,52 +1,52 @@
 import { z } from 'zod';
 
-/** One of those who work on different services under one lease of their zone. */
+/** A lock on some services. Operations on different services share one lease on the zone, and each has its own turn. */
 export const turnSchema = z.object({
-  /** Rises within a lease with each turn that is given, and with each that ends. */
+  /** Increases within a lease each time a turn is granted or ends. */
   number: z.number().int().min(1),
-  /** Whose turn it is; its children have it, too. */
+  /** The operation that holds the turn, together with its child operations. */
   operation: z.string().min(1),
 });
 export type Turn = z.output<typeof turnSchema>;
 
-/** Which lease is open on a zone, as its store says it. */
+/** The current lease on a zone, as recorded in the zone store. */
 export const leaseSchema = z.object({
   zone: z.string().min(1),
-  /** Rises when who holds the zone has to be written down anew, as by the adoption of a zone. */
+  /** Increases when the lock state has to be re-established, as when the zone is adopted. */
   epoch: z.number().int().min(1),
-  /** Rises with each lease that is given, and with each that ends. */
+  /** Increases each time a lease is granted or ends. */
   number: z.number().int().min(0),
-  /** Whose lease it is; empty while none is open. */
+  /** The operation that holds the lease; empty if there is none. */
   operation: z.string(),
 });
 
-/** What a lease is known by: who carries another one changes nothing in the zone any more. */
+/** The fencing token of a lease. A mutation with an outdated fence is refused. */
 export type Fence = z.output<typeof leaseSchema> & {
-  /** Absent where the whole zone is held. */
+  /** Absent if the whole zone is locked. */
   readonly turn?: Turn | undefined;
 };
 
 /**
- * By what right something is changed: the fence of a lease on a zone, or the id of an operation that conflicts with
- * nobody on one (bakes, backups). Whatever changes something demands one, so that nobody can forget it.
+ * The authorization for a mutation: the fence of a zone lease, or the id of an operation that needs no lock, such as a
+ * bake or a backup. Every mutation requires one, so the check cannot be forgotten.
  */
 export type Lease = Fence | { readonly none: string };
 
-/** Where the fence lies, in one document with all that is known of its lease: neither can be of another time. */
+/** The key of the fence. One document holds the fence and the state of its lease, so they are always consistent. */
 export const fenceKey = (zone: string): string => `zones/${zone}/fence.json`;
 
 /**
- * The zone under whose lease alone an object of the zone store may be changed, if there is one: backups are made and kept
- * by operations that hold none.
+ * The zone whose lease is required to change an object in the zone store, if any. Backups are excluded, because their
+ * operations hold no lease.
  */
 export const zoneOfKey = (key: string): string | undefined =>
   /(?:^|\/)zones\/([^/]+)\/(?!backups\/)/.exec(key)?.[1];
 
-/** Objects of a zone that operations on its services write, each for its own service alone. */
+/** True for the objects that service operations write, each changing only its own service. */
 export const isOfServices = (key: string): boolean =>
   /(?:^|\/)zones\/[^/]+\/(?:services\.json$|revisions\/)/.test(key);
 
-/** True when both are of the same lease: a number alone comes again where a store was restored. */
+/** True if both fences belong to the same lease. The number alone could repeat after the zone store is restored. */
 export const isSame = (one: Fence, other: Fence): boolean =>
   one.epoch === other.epoch && agree(one, other) && agree(one.turn, other.turn);
 

@@ -1,73 +1,73 @@
-/** Who holds a zone and who may next, as pure functions over the one document that says it. */
+/** The state machine of a zone's lock, as pure functions over the document in `fence.json`. */
 import { z } from 'zod';
 import { isAdoption } from './epoch.ts';
 import { isSame, leaseSchema, turnSchema, type Fence, type Turn } from './fence.ts';
 import { conflict, scopeSchema } from './scope.ts';
 import { storedFormat, type RawDocument } from '../store/formats.ts';
 
-/** Somebody who works on a zone: an operation, and each of its children that works under the same lease. */
-const workerSchema = scopeSchema.extend({
-  /** Workflow id and run, as in the tags of what it makes. */
+/** An operation that uses the lock, or one of its child operations under the same lease. */
+const participantSchema = scopeSchema.extend({
+  /** The operation id, as in the tags of the resources that it creates. */
   operation: z.string().min(1),
   workflowId: z.string().min(1),
-  /** First run of the workflow: the same after a reset or a continue-as-new, another one in a later operation. */
+  /** The workflow's first run id. It survives a reset or continue-as-new, and differs for a later operation. */
   firstRunId: z.string().min(1),
   type: z.string().min(1),
 });
 
-const holderSchema = workerSchema.extend({
-  /** Absent where the whole zone is held. */
+const holderSchema = participantSchema.extend({
+  /** Absent if the whole zone is locked. */
   turn: turnSchema.optional(),
-  /** When its turn was given, ISO 8601. */
+  /** When its turn was granted, ISO 8601. */
   since: z.string().optional(),
-  /** Since when its turn is over, ISO 8601: requests of it may be under way. */
+  /** When its turn was revoked, ISO 8601. Its requests may still be in flight. */
   over: z.string().optional(),
 });
 export type Holder = z.output<typeof holderSchema>;
 
-export const requestSchema = workerSchema.extend({
+export const requestSchema = participantSchema.extend({
   zone: z.string().min(1),
-  /** Time of asking, ISO 8601: the place in the line. */
+  /** The time of the request, ISO 8601, which determines its position in the queue. */
   askedAt: z.string(),
-  /** When it was started, ISO 8601; operations of earlier releases do not say so. */
+  /** When the operation started, ISO 8601. Earlier releases do not send it. */
   startedAt: z.string().optional(),
-  /** False: to be refused when somebody else holds the zone. */
+  /** If false, the request is refused instead of queued while the zone is locked. */
   wait: z.boolean(),
-  /** Workflow id of the operation that started it, under whose lease it works while that one is open. */
+  /** The workflow id of the parent operation, whose lease this one shares while it is open. */
   under: z.string().optional(),
 });
 export type AdmissionRequest = z.output<typeof requestSchema>;
 
 /**
- * `zones/<zone>/fence.json`: the fence, and who holds the zone under it. Written under a condition, so that of two
- * keepers at work one writes in vain. A zone is
+ * `zones/<zone>/fence.json`: the fence and the lock's holders. It is written conditionally, so if two lock managers
+ * run, only one write succeeds. A zone is in one of three states:
  *
- * - held: the fence names an operation, and everybody in `holders` works under it;
- * - let go: the fence names nobody, so that nothing more is begun, but requests of `holders` may be under way;
+ * - held: the fence names an operation, and all `holders` run under it;
+ * - released: the fence names no operation, so no new mutation starts, but requests of `holders` may be in flight;
  * - free: it has no holders.
  *
- * Operations on different services hold it together. Each has a turn, which ends as a lease does: it is over, so that
- * nothing more is begun under it, and its services are free once its holder is no longer in the list.
+ * Operations on different services can hold the zone together. Each has a turn, which ends like a lease: first it is
+ * marked `over`, so no new mutation starts, and its services are free once its holder is removed from the list.
  */
 export const holdingSchema = leaseSchema.extend({
   format: z.literal(1).optional(),
-  /** When it was given or let go, ISO 8601. */
+  /** When the lease was granted or released, ISO 8601. */
   since: z.string(),
-  /** When the zone was adopted last, ISO 8601: its epoch began then. */
+  /** When the zone was last adopted, which began its epoch, ISO 8601. */
   adopted: z.string().optional(),
-  /** Id of the Temporal namespace whose keeper decides; absent where an earlier release has written it. */
+  /** The id of the Temporal namespace whose lock manager owns the zone. Earlier releases did not write it. */
   namespace: z.string().optional(),
-  /** How many turns were given under this lease, and how many of them have ended. */
+  /** Counts each grant and each end of a turn under this lease. */
   turns: z.number().int().min(0).default(0),
-  /** The one that it was given to, then its children. They stay until the zone is free. */
+  /** The operation that got the lease, followed by those that joined it. They stay listed until the zone is free. */
   holders: z.array(holderSchema),
 });
 storedFormat(holdingSchema, { migrations: [{ from: 1, migrate: withHolders }] });
 export type Holding = z.output<typeof holdingSchema>;
 
 /**
- * Release 0.1.0 stored only the last lease, and did not clear it when it ended. With no holders, the next `keeper.settle`
- * raises the number, which also fences off an operation of 0.1.0 that still runs.
+ * Release 0.1.0 stored only the last lease, and did not clear it when it ended. With no holders, the next
+ * `keeper.settle` raises the number, which also fences off an operation of 0.1.0 that still runs.
  */
 function withHolders(fence: RawDocument): RawDocument {
   return 'holders' in fence || 'since' in fence ? fence : { ...fence, since: '', holders: [] };
@@ -75,7 +75,7 @@ function withHolders(fence: RawDocument): RawDocument {
 
 export const keeperId = (zone: string): string => `keeper-${zone}`;
 
-/** A zone that nobody has held yet. */
+/** The lock state of a zone that has never been locked. */
 export const unheld = (zone: string): Holding => ({
   zone,
   epoch: 1,
@@ -89,54 +89,53 @@ export const unheld = (zone: string): Holding => ({
 export const isHeld = ({ operation }: Pick<Holding, 'operation'>): boolean => operation !== '';
 
 /**
- * What is known of an operation: it is `at work`; it has `ended` by itself, which it does when nothing of it is under
- * way any more; or it is `lost`: it was terminated, reset or given up, and requests of it may still take effect.
+ * An operation's liveness. `at work`: it is running. `ended`: it finished by itself, so none of its requests is in
+ * flight. `lost`: it was terminated, reset or abandoned, and its requests may still take effect.
  */
 export type Life = 'at work' | 'ended' | 'lost';
 
-/** What a keeper has found out since it knows that a zone is as it is. */
+/** What the lock manager has observed since it read the current lock state. */
 export interface Findings {
-  /** Of each holder and each that asks, by operation. */
+  /** The liveness of each holder and requester, by operation id. */
   readonly lives: ReadonlyMap<string, Life>;
-  /**
-   * Since when the zone is let go, or a turn is over, if that is so long ago that no request from before can still take
-   * effect.
-   */
+  /** The time at which the zone was released or a turn ended, if no request from before then can still be in flight. */
   readonly quiet?: string | undefined;
-  /** Time, ISO 8601. */
+  /** The current time, ISO 8601. */
   readonly at: string;
 }
 
 /**
- * The next state of a zone; the same object when nothing changes. Each is written before anything more is found out:
- * what was known of a holder before the zone was let go says nothing about what it did until then.
+ * The next lock state, or the same object if nothing changes. Each state must be stored before liveness is checked
+ * again, because a holder can still start requests until the release is stored.
  */
 export function next(holding: Holding, requests: readonly AdmissionRequest[], findings: Findings): Holding {
   const { lives, quiet, at } = findings;
-  const isAtWork = ({ operation }: { readonly operation: string }) => lives.get(operation) === 'at work';
-  const asking = inOrder(requests).filter(isAtWork);
+  const isRunning = ({ operation }: { readonly operation: string }) => lives.get(operation) === 'at work';
+  const queued = inOrder(requests).filter(isRunning);
   const number = holding.number + 1;
   if (isHeld(holding)) {
-    if (!holding.holders.some(isAtWork)) return { ...holding, number, operation: '', since: at };
-    return ended(holding, findings) ?? joined(holding, asking, at);
+    if (!holding.holders.some(isRunning)) return { ...holding, number, operation: '', since: at };
+    return endTurns(holding, findings) ?? admitRequests(holding, queued, at);
   }
   const isFree = holding.holders.every(({ operation }) => lives.get(operation) === 'ended');
   if (!isFree && quiet !== holding.since) return holding;
-  const first = asking.find(isAdoption) ?? asking[0];
+  const first = queued.find(isAdoption) ?? queued[0];
   if (first !== undefined) {
     const given = { ...holding, number, operation: first.operation, since: at, turns: 0, holders: [] };
     const isNew = isAdoption(first);
-    return joined(isNew ? { ...given, epoch: holding.epoch + 1, adopted: at } : given, [first], at);
+    return admitRequests(isNew ? { ...given, epoch: holding.epoch + 1, adopted: at } : given, [first], at);
   }
   return holding.holders.length === 0 ? holding : { ...holding, holders: [] };
 }
 
-/** Ends turns: first they are over, then who had them is forgotten; nothing when none has ended. */
-function ended(holding: Holding, { lives, quiet, at }: Findings): Holding | undefined {
+/**
+ * Ends turns in two steps: marks them `over`, and later removes their holders. Returns `undefined` if nothing changes.
+ */
+function endTurns(holding: Holding, { lives, quiet, at }: Findings): Holding | undefined {
   const { holders, turns } = holding;
-  const isAtWork = ({ turn }: Holder) =>
+  const isRunning = ({ turn }: Holder) =>
     holders.some((other) => other.turn?.number === turn?.number && lives.get(other.operation) === 'at work');
-  const idle = holders.filter((holder) => holder.over === undefined && !isAtWork(holder));
+  const idle = holders.filter((holder) => holder.over === undefined && !isRunning(holder));
   if (idle.length > 0) {
     const over = holders.map((holder) => (idle.includes(holder) ? { ...holder, over: at } : holder));
     return { ...holding, turns: turns + 1, holders: over };
@@ -147,11 +146,14 @@ function ended(holding: Holding, { lives, quiet, at }: Findings): Holding | unde
   return left.length === holders.length ? undefined : { ...holding, holders: left };
 }
 
-/** So many work under one lease, at most: who holds a zone is read before each change. */
-const MOST = 20;
+/** The maximum number of holders of one lease. It keeps the document small, because every mutation reads it. */
+const MAX_HOLDERS = 20;
 
-/** Lets in whoever conflicts neither with a holder nor with who stands before it; a child works under its parent's lease. */
-function joined(holding: Holding, requests: readonly AdmissionRequest[], since: string): Holding {
+/**
+ * Admits each request that conflicts with no holder and no earlier request. A child operation shares its parent's
+ * lease.
+ */
+function admitRequests(holding: Holding, requests: readonly AdmissionRequest[], since: string): Holding {
   const waiting: AdmissionRequest[] = [];
   let { turns } = holding;
   const holders = [...holding.holders];
@@ -161,7 +163,10 @@ function joined(holding: Holding, requests: readonly AdmissionRequest[], since: 
     const { operation, workflowId, firstRunId, type, services } = request;
     const holder = { operation, workflowId, firstRunId, type };
     if (parent) holders.push({ ...holder, ...shareOf(parent, since) });
-    else if (holders.length >= MOST || [...holders, ...waiting].some((other) => conflict(other, request)))
+    else if (
+      holders.length >= MAX_HOLDERS ||
+      [...holders, ...waiting].some((other) => conflict(other, request))
+    )
       waiting.push(request);
     else if (services === undefined) holders.push(holder);
     else holders.push({ ...holder, services, turn: { number: (turns += 1), operation }, since });
@@ -174,7 +179,7 @@ const shareOf = ({ services, turn }: Holder, since: string) =>
 
 export const isOver = ({ over }: Holder): boolean => over !== undefined;
 
-/** True when an operation may work: the zone is held, by it among others. */
+/** True if the operation currently holds the lock, alone or with others. */
 export const isHolder = (holding: Holding, { operation }: Pick<Holder, 'operation'>): boolean =>
   isHeld(holding) &&
   holding.holders.some((holder) => holder.operation === operation && holder.over === undefined);
@@ -182,7 +187,7 @@ export const isHolder = (holding: Holding, { operation }: Pick<Holder, 'operatio
 export const inOrder = (requests: readonly AdmissionRequest[]): AdmissionRequest[] =>
   requests.toSorted((a, b) => a.askedAt.localeCompare(b.askedAt) || a.operation.localeCompare(b.operation));
 
-/** @param turn of whom the fence is; none for who holds the whole zone */
+/** @param turn the holder's turn; omit it if the whole zone is locked */
 export const fenceOf = ({ zone, epoch, number, operation }: Holding, turn?: Turn): Fence => ({
   zone,
   epoch,
@@ -191,10 +196,10 @@ export const fenceOf = ({ zone, epoch, number, operation }: Holding, turn?: Turn
   ...(turn === undefined ? {} : { turn }),
 });
 
-/** What the store says of a zone to whoever wants to change something there. */
+/** The stored lock state that a mutation checks its fence against. */
 export type Open = Omit<Fence, 'turn'> & Partial<Pick<Holding, 'holders'>>;
 
-/** True while the lease that somebody carries is open, and the turn under it: none where others have turns is no lease. */
+/** True while a fence's lease and turn are open. A fence without a turn is invalid while other holders have turns. */
 export const isOpen = (open: Open, fence: Fence): boolean => {
   const { holders = [], ...lease } = open;
   if (fence.turn === undefined)

@@ -1,11 +1,11 @@
-/** What a zone's keeper and operations say to each other. All of it may arrive twice. */
+/** Messages between operations and a zone's lock manager. Any of them may be delivered twice. */
 import { z } from 'zod';
 import type { Fence } from './fence.ts';
 import type { AdmissionRequest, Holder } from './leases.ts';
 
 export const KEEPER_TYPE = 'ZoneKeeper';
 
-/** Names of the messages that clients send, which know no definitions of workflows. */
+/** Message names for clients, which cannot import the workflow definitions. */
 export const KEEPER_MESSAGES = {
   ask: 'ask',
   release: 'release',
@@ -13,48 +13,50 @@ export const KEEPER_MESSAGES = {
   answer: 'admission',
 } as const;
 
-/** Says that an operation is about to end; its lease ends when it has. */
+/** Announces that an operation is about to end. Its lease is released once it has ended. */
 export const releaseSchema = z.object({
   operation: z.string().min(1),
-  /** True when the zone is no more: its keeper ends once nobody stands in the line. */
+  /** True if the zone was destroyed. Its lock manager then ends once the queue is empty. */
   last: z.boolean(),
 });
 export type Release = z.output<typeof releaseSchema>;
 
-/** Whose lease it is that others wait for. */
+/** The operation that holds the lease. */
 export interface HeldBy {
   readonly workflowId: string;
   readonly type: string;
   readonly since: string;
 }
 
-/** Who stands in the way. */
+/** The operation that blocks a request. */
 export interface InTheWay extends HeldBy {
-  /** How many requests stand in the line before this one. */
+  /** The number of earlier requests in the queue. */
   readonly ahead: number;
 }
 
-/** What the keeper tells an operation that has asked. */
+/** The lock manager's reply to a lock request. */
 export type Answer =
   | { readonly operation: string; readonly kind: 'granted'; readonly fence: Fence }
   | { readonly operation: string; readonly kind: 'refused'; readonly by: InTheWay }
   | { readonly operation: string; readonly kind: 'in line'; readonly by: InTheWay };
 
-/** Answer of the query `standing`. */
+/** The result of the `standing` query: an operation's position in the queue. */
 export interface Standing {
   readonly inLine: boolean;
-  /** Absent when it is not in line, and until the keeper has looked. */
+  /** Absent if the operation is not queued, or the lock manager has not processed its request yet. */
   readonly by?: InTheWay;
 }
 
 export interface Settle {
   readonly zone: string;
   readonly requests: readonly AdmissionRequest[];
-  /** Operations that said that they are about to end. */
+  /** Operations that have announced that they are about to end. */
   readonly ending: readonly string[];
-  /** Since when the zone is let go, or a turn is over, when the keeper has waited since for as long as it was told to. */
+  /**
+   * The time at which the zone was released or a turn ended, once the lock manager has waited for in-flight requests.
+   */
   readonly quiet?: string | undefined;
-  /** True when the zone is no more: any Temporal may make another of its name. */
+  /** True if the zone was destroyed, so any Temporal namespace may create a new one with its name. */
   readonly last?: boolean;
 }
 
@@ -62,16 +64,16 @@ export interface Settled {
   readonly fence: Fence;
   /** Absent when the zone is free. */
   readonly heldBy?: HeldBy;
-  /** Who works under the lease, where they have turns. */
+  /** The holders, if they lock single services. */
   readonly turns?: readonly Holder[];
-  /** How many work under the lease. */
+  /** The number of holders. */
   readonly holders: number;
-  /** Of those that asked: who may work under the fence, */
+  /** The requesters that now hold the lock. */
   readonly admitted: readonly string[];
-  /** and who has closed. */
+  /** The requesters whose workflows have closed. */
   readonly gone: readonly string[];
-  /** How long requests of who let the zone go may still take effect; nobody comes in before. */
+  /** How long requests of the previous holder may still be in flight. No operation is admitted before then. */
   readonly quietMs?: number;
-  /** The same of a turn that is over, since when it is. */
+  /** The same wait for a turn that has ended, and when it ended. */
   readonly over?: { readonly since: string; readonly quietMs: number };
 }

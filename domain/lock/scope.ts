@@ -1,16 +1,16 @@
-/** What an operation has for itself: its zone, or services of it. */
+/** What an operation locks: its whole zone, or some of its services. */
 import { z } from 'zod';
 
-/** Services that one turn is about, at most: who holds a zone is read before each change. */
-const MOST = 10;
+/** The maximum number of services in one turn. It keeps the lock document small, because every mutation reads it. */
+const MAX_SERVICES = 10;
 
 export const scopeSchema = z.object({
   /** Absent for the whole zone. */
-  services: z.array(z.string().min(1)).min(1).max(MOST).optional(),
+  services: z.array(z.string().min(1)).min(1).max(MAX_SERVICES).optional(),
 });
 export type Scope = z.output<typeof scopeSchema>;
 
-/** What the input of an operation may say of what it works on. */
+/** The input fields that name an operation's target. */
 export interface About {
   readonly zone?: string | undefined;
   readonly service?: string | undefined;
@@ -18,12 +18,12 @@ export interface About {
   readonly changes?: readonly string[] | undefined;
 }
 
-/** What an operation on services asks for; its zone where nothing names them, or too many. */
+/** The scope of an operation on services. It is the whole zone if the input names no services, or too many. */
 export function scopeOf({ service, changes = [] }: About): Scope {
   const services = service === undefined ? changes : [service];
-  return services.length === 0 || services.length > MOST ? {} : { services: services.toSorted() };
+  return services.length === 0 || services.length > MAX_SERVICES ? {} : { services: services.toSorted() };
 }
 
-/** A zone and each of its services exclude each other, and a service itself. */
+/** A zone lock conflicts with every other lock. Service locks conflict if they share a service. */
 export const conflict = ({ services: one }: Scope, { services: other }: Scope): boolean =>
   one === undefined || other === undefined || one.some((service) => other.includes(service));

@@ -1,34 +1,34 @@
-/** What machines and services write, and which of it a person asks for. */
+/** Log lines of machines and services, and the filters that users apply to them. */
 
 export interface LogLine {
-  /** Who wrote it: `web@7`, `web@7/redis`, a machine's `kubelet`; of a whole zone `worker-2/kubelet`. */
+  /** The source: `web@7`, `web@7/redis`, `kubelet` on one machine, or `worker-2/kubelet` in a whole zone. */
   readonly from: string;
-  /** When, in UTC. */
+  /** The timestamp, in UTC. */
   readonly at: string;
   readonly text: string;
 }
 
 export interface LogFilter {
-  /** Also what comes, until it is ended. */
+  /** Keep streaming new lines until cancelled. */
   readonly follow?: true;
-  /** Of this many milliseconds. */
+  /** Only lines from the last this many milliseconds. */
   readonly since?: number;
-  /** Last lines of what is there. */
+  /** Only this many of the most recent lines. */
   readonly tail?: number;
   /** A regular expression that lines match. */
   readonly grep?: string;
 }
 
-/** Lines that are shown of what is there, when nothing says which are wanted. */
-const LAST = 100;
+/** The number of lines to show if no filter is given. */
+const DEFAULT_TAIL = 100;
 
-/** @returns how many lines of what is there are wanted, the last ones; undefined for all */
+/** @returns how many of the most recent lines to show; `undefined` for all */
 export const lastLines = ({ tail, since, grep }: LogFilter): number | undefined =>
-  tail ?? (since === undefined && grep === undefined ? LAST : undefined);
+  tail ?? (since === undefined && grep === undefined ? DEFAULT_TAIL : undefined);
 
 /**
- * The pattern of `--grep` as a JavaScript expression. journalctl (PCRE2) and VictoriaLogs (RE2) take flags at the start of a
- * pattern, as in `(?i)error`; JavaScript takes them separately.
+ * The pattern of `--grep` as a JavaScript expression. journalctl (PCRE2) and VictoriaLogs (RE2) take flags at the start
+ * of a pattern, as in `(?i)error`; JavaScript takes them separately.
  *
  * @throws {SyntaxError} if it is not a regular expression
  */

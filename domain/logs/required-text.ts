@@ -1,9 +1,9 @@
 /**
- * What a line has to contain so that a regular expression can match it. Finding text is twenty times as fast as matching,
- * and few lines are left to match. Syntax: https://github.com/google/re2/wiki/Syntax
+ * Extracts the literal text that a line must contain to match a regular expression. A substring search is twenty times
+ * faster than matching, and leaves few lines to match. Syntax: https://github.com/google/re2/wiki/Syntax
  */
 
-/** A line needs one text of each: `(refused|lost) by \d+` is `[['refused', 'lost'], [' by ']]`. */
+/** A line must contain one string from each group: `(refused|lost) by \d+` gives `[['refused', 'lost'], [' by ']]`. */
 export type NeededText = readonly (readonly string[])[];
 
 const TOKEN = new RegExp(
@@ -23,7 +23,9 @@ type Token = Readonly<
   Partial<Record<'escaped' | 'any' | 'open' | 'close' | 'or' | 'repeat' | 'plain', string>>
 >;
 
-/** @returns nothing where that is not known, as with flags: any line may match then */
+/**
+ * @returns an empty list if the pattern cannot be analyzed, for example because it has flags; any line may then match
+ */
 export function neededText(pattern: string): NeededText {
   const found = [...pattern.matchAll(TOKEN)];
   if (found.map(([text]) => text).join('') !== pattern) return [];

@@ -1,4 +1,4 @@
-/** An IPv4 range: the number of its first address, and how many leading bits are fixed. */
+/** An IPv4 range: its first address as a number, and its prefix length. */
 export interface Cidr {
   readonly first: number;
   readonly prefix: number;
@@ -6,7 +6,7 @@ export interface Cidr {
 
 const TEXT = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})(?:\/(\d{1,2}))?$/;
 
-/** @throws {RangeError} unless the text is `a.b.c.d/n` with nothing set behind the prefix */
+/** @throws {RangeError} unless the text is `a.b.c.d/n` with no host bits set */
 export function parseCidr(text: string): Cidr {
   const parts = TEXT.exec(text)?.slice(1);
   if (parts?.[4] === undefined) throw new RangeError(`Cannot read "${text}" as an IPv4 range`);
@@ -49,14 +49,14 @@ export const contains = (outer: Cidr, inner: Cidr): boolean =>
   outer.prefix <= inner.prefix && networkOf(inner.first, outer.prefix) === outer.first;
 
 /**
- * The `index`th of the equal parts of a range that are `bits` bits longer.
+ * The `index`th subnet of a range whose prefix is `bits` bits longer, like Terraform's `cidrsubnet`.
  *
- * @throws {RangeError} when there are not so many
+ * @throws {RangeError} if the range has no such subnet
  */
 export function partOf(range: Cidr, bits: number, index: number): Cidr {
   const prefix = range.prefix + bits;
   if (bits < 0 || prefix > 32 || !Number.isInteger(index) || index < 0 || index >= 2 ** bits) {
-    throw new RangeError(`Cannot take part ${index} of "${formatCidr(range)}" in parts of /${prefix}`);
+    throw new RangeError(`Cannot take subnet ${index} of size /${prefix} from "${formatCidr(range)}"`);
   }
   return { first: range.first + index * 2 ** (32 - prefix), prefix };
 }
@@ -64,7 +64,7 @@ export function partOf(range: Cidr, bits: number, index: number): Cidr {
 /**
  * The `index`th address of a range, counted from its network address.
  *
- * @throws {RangeError} when the range has not so many
+ * @throws {RangeError} if the range has no such address
  */
 export function addressOf(range: Cidr, index: number): number {
   if (!Number.isInteger(index) || index < 0 || index >= sizeOf(range)) {

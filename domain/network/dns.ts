@@ -1,4 +1,4 @@
-/** What DNS answers, and who serves a name by it. Sockets are in `connections/dns-lookup.ts`. */
+/** DNS messages and delegation checks. The network code is in `connections/dns-lookup.ts`. */
 
 // RFC 1035, 3596
 export const RECORD_TYPES = { A: 1, NS: 2, CNAME: 5, SOA: 6, TXT: 16, AAAA: 28 } as const;
@@ -9,7 +9,7 @@ export interface DnsAnswerRecord {
   readonly name: string;
   readonly type: number;
   readonly ttl: number;
-  /** Addresses as text, names without the last dot, texts joined; hexadecimal for other types. */
+  /** An address, a name without the final dot, or joined TXT strings; hexadecimal for other types. */
   readonly value: string;
 }
 
@@ -24,11 +24,11 @@ export interface DnsMessage {
   readonly additional: readonly DnsAnswerRecord[];
 }
 
-/** Asks DNS itself and not an API: what it answers is what the world sees. */
+/** Queries DNS itself instead of the Route 53 API, so the results are what clients on the internet see. */
 export interface Dns {
-  /** Asks recursive resolvers. @throws {ZonewrightError} `CloudUnavailable` when none answers */
+  /** Queries recursive resolvers. @throws {ZonewrightError} `CloudUnavailable` if none responds */
   resolve(name: string, type: RecordType, signal: AbortSignal): Promise<string[]>;
-  /** Asks these name servers for what they themselves know. @throws {ZonewrightError} `CloudUnavailable` */
+  /** Queries these name servers without recursion. @throws {ZonewrightError} `CloudUnavailable` */
   askAuthority(
     nameServers: readonly string[],
     name: string,
@@ -37,7 +37,9 @@ export interface Dns {
   ): Promise<DnsMessage>;
 }
 
-/** Values of one type; for addresses whatever name an alias led to. */
+/**
+ * The sorted values of the records of one type. Only NS records are filtered by name, so addresses can follow a CNAME.
+ */
 export const valuesOfType = (
   records: readonly DnsAnswerRecord[],
   type: RecordType,
@@ -54,7 +56,7 @@ export interface ServedDomain {
   readonly nameServers: readonly string[];
 }
 
-/** The nearest of a domain and those above it that has working name servers; undefined where none has. */
+/** The domain or its closest ancestor that has working name servers; `undefined` if there is none. */
 export async function nearestServed(
   dns: Dns,
   domain: string,
@@ -69,7 +71,7 @@ export async function nearestServed(
 
 export const parentOf = (name: string): string => name.split('.').slice(1).join('.');
 
-/** Name servers that a domain's parent refers to for it; none where it does not know it. */
+/** The name servers to which the parent delegates a domain; empty if it does not delegate it. */
 export async function delegatedTo(
   dns: Dns,
   parent: ServedDomain,
@@ -81,7 +83,7 @@ export async function delegatedTo(
   return [...new Set(valuesOfType([...answers, ...authority], 'NS', domain))];
 }
 
-/** A domain name as people write it: Route 53 answers `*` as `\052`, and servers end names with a dot. */
+/** Normalizes a domain name. Route 53 returns `*` as `\052`, and servers end names with a dot. */
 export const plainName = (name: string | undefined): string =>
   (name ?? '')
     .replaceAll(String.raw`\052`, '*')

@@ -4,7 +4,9 @@ import { InvalidInput } from '../errors.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** A proxy would reach its own loopback and its own instance's credentials, and cannot resolve a zone's internal names. */
+/**
+ * A proxy would reach its own loopback and its own instance's credentials, and cannot resolve a zone's internal names.
+ */
 const NEVER_PROXIED = [
   'localhost',
   '127.0.0.0/8',

@@ -5,14 +5,14 @@ import { limitMs, operationInput, type OperationRow } from './row.ts';
 export const environmentOperations = {
   CleanUp: {
     summary:
-      'Write the records of operations that others ended, and find what those left; remove it when told to',
+      'Write the records of terminated operations, find the resources that they left, and optionally remove those',
     conflicts: 'nothing',
     again: 'refused',
     startedBy: ['person', 'schedule'],
     approval: false,
     onFailure: 'keep',
     input: operationInput.extend({
-      /** Without it what is found is only reported. */
+      /** Remove the leftovers. Default: only report them. */
       remove: z.boolean().default(false),
       limitMs: limitMs.default(HOUR),
     }),

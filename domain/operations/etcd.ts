@@ -23,7 +23,7 @@ export const etcdOperations = {
     input: onZone.extend({ backup: z.string().min(1), limitMs: limitMs.default(2 * HOUR) }),
   },
   EtcdRestore: {
-    summary: "Bring a zone's etcd back from a proven backup on a fresh director",
+    summary: "Restore a zone's etcd from a proven backup onto a new director",
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],

@@ -5,17 +5,17 @@ import { wantedLabels } from '../zone/operations/label.ts';
 import { onZone, type OperationRow } from './row.ts';
 import { hostSchema } from '../hosts.ts';
 
-/** How long pods may take to leave before a person is asked, milliseconds. */
+/** How long a drain may take before the user is asked what to do. */
 export const drainDeadlineMs = z
   .number()
   .int()
   .positive()
   .default(15 * MINUTE);
 
-/** What is said of a machine that shall go. */
-const leaving = onZone.extend({
+/** The input fields that identify a machine to remove. */
+const removalInput = onZone.extend({
   machine: z.string().min(1),
-  /** Absent for a machine that was begun and of which no instance is known. */
+  /** Absent if the machine's creation began but no instance id was recorded. */
   instanceId: z
     .string()
     .regex(/^i-[0-9a-f]+$/, 'the id of an instance')
@@ -23,12 +23,13 @@ const leaving = onZone.extend({
   force: z.boolean().default(false),
   drainDeadlineMs,
 });
-/** Place of the worker's pool in the zone's list. */
+/** The index of the worker node's pool in the zone file. */
 const pool = z.number().int().min(0).optional();
 
 export const nodeOperations = {
   NodeJoin: {
-    summary: 'Join a machine to a zone: instance, certificates, routes, etcd member, gates, admission',
+    summary:
+      'Join a machine to a zone: instance, certificates, routes, etcd member, health checks, admission',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
@@ -36,10 +37,10 @@ export const nodeOperations = {
     onFailure: 'roll-back',
     input: onZone.extend({
       role: z.enum(JOINING_ROLES),
-      /** `worker-2`: named by whoever asks, so that asking twice asks for the same machine. */
+      /** The name, such as `worker-2`. The caller chooses it, so a repeated request means the same machine. */
       machine: z.string().min(1),
       pool,
-      /** Where it is not EC2's. */
+      /** Set for a host that is not an EC2 instance. */
       host: hostSchema.optional(),
     }),
   },
@@ -50,27 +51,27 @@ export const nodeOperations = {
     startedBy: ['person'],
     approval: true,
     onFailure: 'keep',
-    input: leaving.extend({ last: z.boolean().default(false) }),
+    input: removalInput.extend({ last: z.boolean().default(false) }),
   },
   NodeReplace: {
-    summary: 'Replace a node: another one joins and takes work, then the old one is removed',
+    summary: 'Replace a node: join a new machine, move the workload to it, then remove the old one',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person', 'watch'],
     approval: true,
     onFailure: 'roll-back',
-    input: leaving.extend({
-      /** The machine that comes; a free slot without it. */
+    input: removalInput.extend({
+      /** The name of the replacement machine. Default: a free slot. */
       joining: z.string().min(1).optional(),
       pool,
-      /** Only while its machine is off: one that has come back meanwhile stays. */
+      /** Replace the machine only if it is still stopped. */
       onlyOff: z.boolean().default(false),
-      /** Also while it runs and two witnesses call it silent: it is switched off first. */
+      /** Also replace a running machine that two independent checks find unresponsive. It is stopped first. */
       orSilent: z.boolean().optional(),
     }),
   },
   LabelNode: {
-    summary: 'Give labels to a node or take them away; groups decide which services may run there',
+    summary: 'Add or remove node labels; group labels decide which services can run on the node',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],

@@ -1,11 +1,11 @@
 /**
- * What tells an operation from an earlier one of the same workflow id, in tags, tokens, leases and records. Of the run
- * id its end: it begins with the time, so runs within a minute begin alike.
+ * The operation id, which distinguishes operations with the same workflow id in tags, tokens, leases and records. It
+ * uses the end of the run id, because run ids begin with a timestamp.
  */
 export const operationIdOf = (workflowId: string, firstRunId: string): string =>
   `${workflowId}.${firstRunId.slice(-8)}`;
 
-/** A run as Temporal lists or describes it, which put the id of the first run into different places. */
+/** A run from Temporal's list or describe API. The two put the first run's id in different fields. */
 export interface Run {
   readonly workflowId: string;
   readonly runId: string;
@@ -15,11 +15,11 @@ interface FirstRun {
   readonly firstRunId?: string | null;
 }
 
-/** Of runs that continue each other the first. */
+/** The id of the first run in a continue-as-new chain. */
 export const firstRunOf = ({ runId, raw }: Run): string =>
   raw.firstRunId || raw.workflowExecutionInfo?.firstRunId || runId;
 
-/** The operation of which it is a run: `roll-zone03-web.c2ca84dc`. */
+/** The id of the operation that a run belongs to: `roll-zone03-web.c2ca84dc`. */
 export const operationOf = (run: Run): string => operationIdOf(run.workflowId, firstRunOf(run));
 
 export const workflowIdOf = (operation: string): string => operation.slice(0, operation.lastIndexOf('.'));

@@ -1,11 +1,11 @@
 import { z } from 'zod';
 import type { About } from '../lock/scope.ts';
 
-/** What every operation's input begins with. A field may be added, never repurposed. */
+/** The input fields that all operations share. Fields may be added, but never repurposed. */
 export const operationInput = z.strictObject({
-  /** Who asked: `alice@example.com`, `slack:U123`, `schedule:nightly`. */
+  /** Who started the operation: `alice@example.com`, `slack:U123`, `schedule:nightly`. */
   actor: z.string().min(1),
-  /** How the actor is called, where the actor is an id. */
+  /** The actor's display name, if the actor is an id. */
   actorName: z.string().min(1).optional(),
   reason: z.string().default(''),
   environment: z.string().min(1),
@@ -15,11 +15,11 @@ export const operationInput = z.strictObject({
     .int()
     .positive()
     .default(24 * 3_600_000),
-  /** Decides failed steps beforehand instead of asking. */
+  /** What to do when a step fails. Default: ask the user. */
   onFailure: z.enum(['ask', 'roll-back', 'keep']).default('ask'),
-  /** What to do while another operation holds the zone: stand in line, or end at once, refused. */
+  /** Whether to queue or to fail at once while another operation holds the zone lock. */
   whenHeld: z.enum(['wait', 'refuse']).default('wait'),
-  /** How many runs of the same operation came before, and the text that the last one left; only it can say so. */
+  /** Set only at continue-as-new: the number of earlier runs, and a reference to the state that the last one stored. */
   earlier: z
     .strictObject({
       runs: z.number().int().min(1),
@@ -28,47 +28,47 @@ export const operationInput = z.strictObject({
       startedAt: z.iso.datetime(),
     })
     .optional(),
-  /** Hash of the plan that the actor has seen and approved; without it the operation asks. */
+  /** The hash of the plan that the actor approved. If it is absent, the operation asks for approval. */
   approvedPlan: z.string().optional(),
-  /** Why it asks for an approval although another workflow has started it, whose own would do. */
+  /** Why a child operation asks for its own approval instead of relying on its parent's. */
   doubt: z.string().max(300).optional(),
 });
 export type OperationInput = z.infer<typeof operationInput>;
 
-/** Actors that are schedules bear its id: `schedule:nightly`. */
+/** True if the actor is a schedule, such as `schedule:nightly`. */
 export const isSchedule = (actor: string): boolean => actor.startsWith('schedule:');
 
-/** The watch of a zone is an actor, too: it may begin what a person has allowed it once and for all. */
+/** The actor name of a zone's watch, which starts the operations that a user has authorized in advance. */
 export const watcher = (zone: string): string => `watch:${zone}`;
 export const isWatch = (actor: string): boolean => actor.startsWith(watcher(''));
 
-/** The same for operations on a zone that is there. */
+/** The input fields that all operations on an existing zone share. */
 export const onZone = operationInput.extend({
   zone: z.string().min(1),
   /** The zone store. */
   bucket: z.string().min(3),
 });
 
-/** A schedule says how long its operation may take in all, milliseconds: less than its interval. */
+/** The total time limit that a schedule gives its operation. It is shorter than the schedule's interval. */
 export const limitMs = z.number().int().min(60_000);
 
 export type InputSchema = z.ZodType<OperationInput & About>;
 
-/** What holds for an operation, whoever starts it: the frame keeps to it, and the reference page is made from it. */
+/** The definition of an operation. The operation runtime enforces it, and the reference page is generated from it. */
 export interface OperationRow<S extends InputSchema = InputSchema> {
   readonly summary: string;
-  /**
-   * What it has for itself while it works, as the zone's keeper gives it: its zone, or the services that its input names,
-   * and its zone where that names none.
-   */
+  /** What it locks while it runs. `services` locks the services that its input names, or the zone if it names none. */
   readonly conflicts: 'zone' | 'services' | 'nothing';
-  /** What becomes of a second one of the same workflow id: it shares the run of the first, or is refused. */
+  /** Whether a second request with the same workflow id shares the running operation or is refused. */
   readonly again: 'shares' | 'refused';
   readonly startedBy: readonly ('person' | 'schedule' | 'watch')[];
-  /** True where nothing changes before a person has approved its plan. */
+  /** True if nothing changes until a user has approved the plan. */
   readonly approval: boolean;
-  /** What happens to a failed step when nobody answers in time. */
+  /** What happens after a failed step if no user answers before the deadline. */
   readonly onFailure: 'roll-back' | 'keep';
-  /** Its whole input: parsed by the workflow first of all, since schedules and the Temporal UI pass by the clients. */
+  /**
+   * The input schema. The workflow validates its input itself, because schedules and the Temporal UI bypass the
+   * clients.
+   */
   readonly input: S;
 }

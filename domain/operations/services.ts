@@ -4,7 +4,7 @@ import { rollOptionsSchema } from '../services/plan/roll.ts';
 import { serviceSchema } from '../services/spec/service.ts';
 import { onZone, type OperationRow } from './row.ts';
 
-/** A question about a failed roll, unlike one about a zone, cannot wait for a day: two generations run. */
+/** A question about a failed roll cannot wait the usual day, because two generations are running meanwhile. */
 const QUESTION_MS = 15 * 60_000;
 
 const onServices = onZone.extend({
@@ -14,25 +14,30 @@ const onServices = onZone.extend({
 
 export const servicesOperations = {
   ApplyServices: {
-    summary: 'Bring the services of a zone to what services.yml says, one after the other',
+    summary: 'Apply services.yml to a zone, one service at a time',
     conflicts: 'services',
     again: 'refused',
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
     input: onServices.extend({
-      /** What `sendServices` has put into the zone store: it grows with the zone, which no payload does. */
+      /**
+       * The hash under which `sendServices` stored the services. They grow with the zone, so they are not in the
+       * payload.
+       */
       services: z.string().regex(/^[0-9a-f]{64}$/, 'the SHA-256 of services in the zone store'),
       /** Stops services that the file does not name. */
       prune: z.boolean().default(false),
-      /** Names of the services that it is about; all without it. */
+      /** The services to apply. Default: all. */
       only: z.array(serviceName).min(1).optional(),
-      /** Services that its plan changes: it holds these alone, and may change no others. Without it, it holds the zone. */
+      /**
+       * The services that the plan changes. The operation locks and can change only these. Default: it locks the zone.
+       */
       changes: z.array(serviceName).min(1).optional(),
     }),
   },
   RollingServiceUpdate: {
-    summary: 'Bring a service to a specification: start, announce, withdraw, drain, stop instances',
+    summary: 'Roll a service: start and register new instances, then deregister, drain and stop the old ones',
     conflicts: 'services',
     again: 'refused',
     startedBy: ['person'],
@@ -41,9 +46,12 @@ export const servicesOperations = {
     input: onServices.extend({
       service: serviceName,
       spec: serviceSchema,
-      /** New instances also where the ones that run are of the right version. */
+      /** Replace the instances even if they already have the right version. */
       restart: z.boolean().default(false),
-      /** It stands in line behind another roll. What that one leaves is not known, so it is the specification that is approved. */
+      /**
+       * The roll is queued behind another one whose result is unknown, so the approval covers the specification, not a
+       * plan.
+       */
       queued: z.boolean().optional(),
     }),
   },

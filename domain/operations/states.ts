@@ -1,9 +1,9 @@
-/** The states of operations, as they say them themselves and as people filter by them. */
+/** The states that operations report, and that users filter by. */
 export const OPEN_STATES = ['running', 'waiting', 'blocked', 'undoing'] as const;
 const ENDED_STATES = ['done', 'failed', 'aborted'] as const;
 export type OperationState = (typeof OPEN_STATES)[number] | (typeof ENDED_STATES)[number];
 
-/** How operations end; the last three are what others did to them. */
+/** How an operation can end. The last three are imposed from outside the workflow. */
 export const OUTCOMES = [...ENDED_STATES, 'terminated', 'timed out', 'cancelled'] as const;
 export type OperationOutcome = (typeof OUTCOMES)[number];
 

@@ -1,24 +1,25 @@
 import { kinds, type Kind } from '../resources/index.ts';
 
-/** An operation that left something behind since others ended it, or that did so before Temporal forgot it. */
+/** An operation that left resources behind, and that was terminated or is no longer known to Temporal. */
 export interface CutOff {
-  /** As tags and records name it. */
+  /** The operation id, as in tags and records. */
   readonly operation: string;
   readonly workflowId: string;
   readonly type: string;
   readonly zone?: string;
   /**
-   * Terminated or timed out, it undid nothing and said nothing. Of the others Temporal knows nothing any more: by their
-   * record they ended (`forgotten`), or were to leave what is there (`kept`); without one they are `unknown`.
+   * `terminated` and `timed out`: it ended without undoing its steps. In the other cases Temporal no longer knows it:
+   * its record says that it ended (`forgotten`) or that its resources were to be kept (`kept`), or it has no record
+   * (`unknown`).
    */
   readonly outcome: 'terminated' | 'timed out' | 'forgotten' | 'kept' | 'unknown';
   readonly endedAt?: string;
 }
 
-/** False where what is left may be wanted: a person chose to keep it, or somebody may be at work on it elsewhere. */
+/** False if the leftovers may still be needed: a user chose to keep them, or the operation may be running elsewhere. */
 export const mayBeRemoved = ({ outcome }: CutOff): boolean => outcome !== 'kept' && outcome !== 'unknown';
 
-/** What others may use by now: `image gc` and the rules of backups know when it may go. */
+/** Resource kinds that others may use by now. `image gc` and backup retention decide when to remove them. */
 const SHARED: readonly Kind[] = [
   'delegation-set',
   'etcd-backup',
@@ -27,5 +28,5 @@ const SHARED: readonly Kind[] = [
   'snapshot-copy',
 ];
 
-/** What an operation that worked on no zone has only for itself. */
+/** The resource kinds that belong exclusively to an operation that has no zone. */
 export const OWN_KINDS: readonly Kind[] = kinds.filter((kind) => !SHARED.includes(kind));

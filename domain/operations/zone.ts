@@ -5,12 +5,12 @@ import { existingZoneSpecSchema, zoneSpecSchema } from '../zone/spec/spec.ts';
 import { drainDeadlineMs } from './node.ts';
 import { limitMs, onZone, operationInput, type OperationRow } from './row.ts';
 
-/** Names that follow the promoted zone beside the wildcard. */
+/** DNS names that point at the promoted zone in addition to the wildcard. */
 const followingNames = z.array(z.string().min(1)).max(100).default([]);
 
 export const zoneOperations = {
   CreateZone: {
-    summary: 'Create a zone: network, roles, authorities, machines, DNS, health gate',
+    summary: 'Create a zone: network, IAM roles, certificate authorities, machines, DNS, health checks',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
@@ -23,7 +23,7 @@ export const zoneOperations = {
     }),
   },
   DestroyZone: {
-    summary: 'Destroy a zone in the reverse order of its plan and prove that nothing is left',
+    summary: 'Destroy a zone in the reverse order of its plan, and verify that nothing is left',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
@@ -32,7 +32,7 @@ export const zoneOperations = {
     input: onZone,
   },
   UpdateZone: {
-    summary: 'Bring a zone to what its file says: open and close ports; join, replace and remove machines',
+    summary: 'Update a zone to match its file: open and close ports; join, replace and remove machines',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
@@ -42,15 +42,15 @@ export const zoneOperations = {
   },
   UpgradeZone: {
     summary:
-      'Replace a zone by a new one: created, given its services, promoted, watched; then the old one goes',
-    // Its parts are operations, each of which has its zone for itself; in between others work there as ever.
+      'Replace a zone: create a new one, apply the services, promote it, let it soak, then destroy the old one',
+    // Each child operation locks its own zone. Between them, other operations can run as usual.
     conflicts: 'nothing',
     again: 'refused',
     startedBy: ['person'],
     approval: true,
     onFailure: 'roll-back',
     input: onZone.extend({
-      /** What the new zone is to be. */
+      /** The specification of the new zone. */
       spec: zoneSpecSchema,
       facts: zoneFactsSchema,
       names: followingNames,
@@ -60,12 +60,14 @@ export const zoneOperations = {
         .min(0)
         .max(30 * DAY)
         .default(10 * MINUTE),
-      /** Also where it has volumes that nobody has declared recreatable, or cannot say whether it has. */
+      /**
+       * Proceed even if the old zone has volumes that are not declared recreatable, or its volumes cannot be listed.
+       */
       loseVolumes: z.boolean().default(false),
     }),
   },
   WipeZone: {
-    summary: 'Remove everything that bears the tags of a zone whose manifest is lost',
+    summary: 'Remove every resource that is tagged with a zone whose manifest is lost',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
@@ -74,19 +76,19 @@ export const zoneOperations = {
     input: onZone,
   },
   AdoptZone: {
-    summary: 'Take over a zone that Temporal has forgotten: who changed it before changes nothing any more',
+    summary: 'Take over a zone after its Temporal state was lost, and fence off all earlier operations',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
     approval: true,
     onFailure: 'keep',
     input: onZone.extend({
-      /** Also removes what bears the tags of the zone and is in no manifest. */
+      /** Also remove resources that are tagged with the zone but are not in its manifest. */
       remove: z.boolean().default(false),
     }),
   },
   MigrateZone: {
-    summary: 'Bring a zone of an earlier release forward: certificate authorities, schedules, new borders',
+    summary: 'Migrate a zone of an earlier release: certificate authorities, schedules, new borders',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
@@ -105,7 +107,7 @@ export const zoneOperations = {
     }),
   },
   CheckDrift: {
-    summary: 'Compare what is there of a zone with its manifest; change nothing',
+    summary: "Compare a zone's actual resources with its manifest, without changing anything",
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person', 'schedule', 'watch'],
@@ -114,7 +116,7 @@ export const zoneOperations = {
     input: onZone.extend({ limitMs: limitMs.optional() }),
   },
   PromoteZone: {
-    summary: 'Lead the names of the environment to a zone, wait until the old answers are forgotten',
+    summary: "Point the environment's DNS records at a zone, and wait for cached answers to expire",
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],
@@ -122,11 +124,11 @@ export const zoneOperations = {
     onFailure: 'roll-back',
     input: onZone.extend({
       names: followingNames,
-      /** The zone that they lead to now; led elsewhere meanwhile, they stay. */
+      /** Change the records only if they still point at this zone. */
       onlyFrom: z.string().min(1).optional(),
-      /** Percent of those who come that are led there; the others go where the names lead now. All without it. */
+      /** The percentage of DNS traffic to send to the zone. The rest keeps its current target. Default: 100. */
       share: z.number().int().min(0).max(100).optional(),
-      /** Leads them nowhere instead, so that the zone can be destroyed. */
+      /** Remove the records instead, so that the zone can be destroyed. */
       withdraw: z.boolean().default(false),
     }),
   },

@@ -4,41 +4,41 @@ export interface AuthorityProfile<Id extends AuthorityId = AuthorityId> {
   readonly commonName: string;
   readonly organization: string;
   readonly lifetimeDays: number;
-  /** Where machines that need it keep the certificate. */
+  /** The path of the CA certificate on the machines that need it. */
   readonly path: string;
 }
 
-/** Those that every machine of a zone is told of. */
+/** The CAs that are in every machine's configuration. */
 export const AUTHORITY_IDS = [
   'kubernetes',
   'etcd',
   'front-proxy',
   'discovery',
-  /** By which people know machines, and machines people. */
+  /** The CAs of SSH host certificates and SSH user certificates. */
   'ssh-hosts',
   'ssh-people',
 ] as const;
 
 /**
- * By which services know each other; nothing of the zone itself trusts it. Earlier versions made zones without it, and
- * machines that run no service with credentials never hear of it.
+ * The CA with which services authenticate each other. No component of the zone itself trusts it. Zones of earlier
+ * releases lack it, and only nodes that run a service with credentials receive it.
  */
 export const SERVICES_AUTHORITY = 'services';
 export type AuthorityId = (typeof AUTHORITY_IDS)[number] | typeof SERVICES_AUTHORITY;
 
 /**
- * Key pair that signs service account tokens. It signs no certificate, but is kept as authorities are: each director
- * gets the same one, sealed for its own key, so that all take each other's tokens whoever of them goes.
+ * The key pair that signs service account tokens. It is stored like a CA. Every director gets the same pair, encrypted
+ * for its own key, so tokens stay valid when a director is replaced.
  */
 export const SERVICE_ACCOUNT_KEY = {
   id: 'service-account',
-  /** Profile of the certificate to whose key it is sealed. */
+  /** The certificate profile whose key it is encrypted for. */
   sealedFor: 'apiserver',
   path: '/etc/kubernetes/pki/service-account',
   owner: 'kube',
 } as const;
 
-/** What sshd reads beside its key: OpenSSH has a form of certificates of its own. */
+/** The files that sshd reads besides its key. OpenSSH has its own certificate format. */
 export const SSH_HOST = {
   id: 'ssh-host',
   certificate: '/etc/zonewright/pki/ssh-host-cert.pub',
@@ -55,12 +55,12 @@ const PATHS: Readonly<Record<AuthorityId, string>> = {
   services: '/etc/zonewright/pki/services-ca.crt',
 };
 
-/** @param zoneDomain domain of the zone, e.g. `zone03.prod.example.com`; tells the authorities of zones apart */
+/** @param zoneDomain e.g. `zone03.prod.example.com`; it distinguishes the CAs of different zones */
 export function authorityProfile<Id extends AuthorityId>(id: Id, zoneDomain: string): AuthorityProfile<Id> {
   return { id, commonName: `${id}-ca`, organization: zoneDomain, lifetimeDays: 3650, path: PATHS[id] };
 }
 
-/** Those that every machine is told of. */
+/** The profiles of the CAs that are in every machine's configuration. */
 export const authorityProfiles = (
   zoneDomain: string,
 ): readonly AuthorityProfile<(typeof AUTHORITY_IDS)[number]>[] =>

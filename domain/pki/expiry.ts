@@ -1,4 +1,4 @@
-/** When the certificates that a zone depends on expire, and from when that is a warning. */
+/** When the certificates that a zone depends on expire, and when to warn about it. */
 import { DAY } from '../durations.ts';
 
 export type CertificateKind = 'machine' | 'ca' | 'zone-proxy';

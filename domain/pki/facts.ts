@@ -4,7 +4,7 @@ import { z } from 'zod';
 export const ROLES = ['border', 'director', 'worker'] as const;
 export type MachineRole = (typeof ROLES)[number];
 
-/** What certificate profiles need to know: from the plan and from what RunInstances returned, never from the machine. */
+/** The input of certificate profiles. It comes from the plan and from RunInstances, never from the machine itself. */
 export const machineFactsSchema = z.strictObject({
   /** Domain of the zone, e.g. `zone03.prod.example.com`. */
   domain: z.string().min(1),
@@ -12,16 +12,16 @@ export const machineFactsSchema = z.strictObject({
   slot: z.number().int().min(0),
   instanceId: z.string().regex(/^i-[0-9a-f]+$/, 'the id of an instance'),
   privateIp: z.ipv4(),
-  /** The first address is the service `kubernetes`. */
+  /** Its first address belongs to the `kubernetes` Service. */
   serviceCidr: z.cidrv4(),
-  /** In a zone that is monitored: its agents have certificates, too. */
+  /** Set if the zone has monitoring, whose agents need certificates too. */
   monitoring: z.literal(true).optional(),
-  /** The same where hosts may join that are not EC2. */
+  /** Set if hosts outside EC2 can join the zone. */
   hosts: z.literal(true).optional(),
 });
 export type MachineFacts = z.infer<typeof machineFactsSchema>;
 
-/** Name of a machine in its certificates, and of its Node. Its host name has the number of its slot beside the role. */
+/** A machine's name in its certificates and as a Kubernetes Node. Its host name also includes the slot number. */
 export const nodeName = (machine: { readonly instanceId: string; readonly role: MachineRole }): string =>
   `${machine.instanceId}.${machine.role}.zone.local`;
 

@@ -18,20 +18,27 @@ export interface StoredFormat {
   readonly newest?: number;
   /** Oldest first. */
   readonly migrations?: readonly Migration[];
-  /** Parts of the schema that also validate user input. Stored data must have their types, but need not obey their rules. */
+  /**
+   * Parts of the schema that also validate user input. Stored data must have their types, but need not obey their
+   * rules.
+   */
   readonly userInput?: readonly z.ZodType[];
 }
 
 const formats = new WeakMap<z.ZodType, StoredFormat>();
 const readers = new WeakMap<z.ZodType, z.ZodType>();
 
-/** Declares how `parseStored` reads documents of this schema. A schema that declares nothing has format 1 and no migrations. */
+/**
+ * Declares how `parseStored` reads documents of this schema. A schema that declares nothing has format 1 and no
+ * migrations.
+ */
 export function storedFormat(schema: z.ZodType, format: StoredFormat): void {
   formats.set(schema, format);
 }
 
 /**
- * Migrates a document and validates it. Unknown fields are kept at every depth, so that writing the result back loses nothing.
+ * Migrates a document and validates it. Unknown fields are kept at every depth, so that writing the result back loses
+ * nothing.
  *
  * @param what names the document in errors, e.g. `manifest "zones/zone03/manifest.json"`
  * @throws {InvalidInput} if the document is malformed, or its format is newer than this release
@@ -63,8 +70,9 @@ export function readStored<S extends z.ZodType>(schema: S, text: string, what: s
 export type OnUnreadable = (error: InvalidInput) => void;
 
 /**
- * For listings: reports an unreadable document and returns `undefined`. Other failures, such as those of S3, still throw.
- * Without `report` every failure throws: code that decides what to delete must not mistake unreadable for absent.
+ * For listings: reports an unreadable document and returns `undefined`. Other failures, such as those of S3, still
+ * throw. Without `report` every failure throws: code that decides what to delete must not mistake unreadable for
+ * absent.
  */
 export async function skipUnreadable<T>(
   reading: Promise<T>,
@@ -101,7 +109,10 @@ export function refuseNewerFormat(document: unknown, what: string, newest = 1): 
 /** The user-defined metadata of an S3 object. */
 export type ObjectMetadata = Readonly<Record<string, string>>;
 
-/** Carries the format number of a document whose content cannot: it is hashed or compared, or older readers refuse the field. */
+/**
+ * Carries the format number of a document whose content cannot: it is hashed or compared, or older readers refuse the
+ * field.
+ */
 export const FORMAT_METADATA: ObjectMetadata = { format: '1' };
 
 /** @throws {InvalidInput} if the object's metadata names a newer format */
@@ -124,7 +135,9 @@ function migrated(document: RawDocument, format: StoredFormat, what: string): Ra
   );
 }
 
-/** A copy of a schema whose objects keep unknown keys, and whose `userInput` parts have no checks. Defaults still apply. */
+/**
+ * A copy of a schema whose objects keep unknown keys, and whose `userInput` parts have no checks. Defaults still apply.
+ */
 function readerOf(schema: z.ZodType, userInput: readonly z.ZodType[], isInUserInput: boolean): z.ZodType {
   const isInput = isInUserInput || userInput.includes(schema);
   const { def } = (schema as unknown as z.core.$ZodTypes)._zod;

@@ -1,11 +1,11 @@
 import { partitionOf } from '../aws/partitions.ts';
 
-/** The account's key by which secrets of zones are sealed. */
+/** The alias of the account's KMS key that encrypts the secrets of zones. */
 export const SEALING_KEY = 'alias/zonewright';
 
 /**
- * The zone store may be encrypted with any key of KMS: whoever reads or writes there lets S3 use it for objects of this bucket,
- * and can use none by themselves.
+ * The zone store may be encrypted with any KMS key. This statement lets S3 use the key on the caller's behalf, for
+ * objects of this bucket only. It allows no direct call to KMS.
  */
 export function storeKeys({ region, bucket }: { readonly region: string; readonly bucket: string }) {
   const partition = partitionOf(region);
@@ -16,9 +16,9 @@ export function storeKeys({ region, bucket }: { readonly region: string; readonl
     Resource: [`arn:${partition}:kms:${region}:*:key/*`],
     Condition: {
       StringLike: {
-        // In China it has one more label.
+        // In China the service name ends with ".cn".
         'kms:ViaService': [`s3.${region}.amazonaws.com*`],
-        // The object's, or with a key of the bucket's own the bucket's.
+        // The context is the object's ARN, or the bucket's if S3 Bucket Keys are enabled.
         'kms:EncryptionContext:aws:s3:arn': [store, `${store}/*`],
       },
     },

@@ -1,9 +1,9 @@
-/** Texts that an operation keeps in the zone store because they grow with the zone, which no payload does. */
+/** Long texts of an operation. They grow with the zone, so they are kept in the zone store and transferred in pages. */
 
-/** Folder of what is kept of an operation: its plan, its records, what one of its runs leaves to the next. */
+/** The folder of an operation's plan, records and the state that one run passes to the next. */
 export const operationFolder = (operation: string): string => `operations/${operation}/`;
 
-/** As much of a text as one payload carries, escaped. */
+/** The page length in characters, chosen so that an escaped page fits in one payload. */
 const PAGE_LENGTH = 16_000;
 
 /** One page of a text. */
@@ -21,12 +21,12 @@ export const pageOf = (text: string, page: number): Page => ({
 export const pagesOf = (text: string): string[] =>
   Array.from({ length: pageOf(text, 0).pages }, (_, page) => pageOf(text, page).text);
 
-/** Name of the text that a run leaves to the next one; the first run is 1. */
+/** The name of the text that a run passes to the next. Runs are numbered from 1. */
 export const runText = (run: number): string => `run-${run}`;
 
 export interface PageName {
   readonly operation: string;
-  /** Which of its texts. */
+  /** The name of the text. */
   readonly of: string;
   readonly page: number;
 }

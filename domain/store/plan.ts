@@ -1,20 +1,20 @@
-/** A plan as the zone store keeps it: made once, read by whoever carries it out. */
+/** Plans in the zone store. A plan is written once, and read by the workflows and activities that execute it. */
 import { sha256Hex } from '../hash.ts';
 import { operationFolder } from './operation-text.ts';
 
 export const planKey = (operation: string): string => `${operationFolder(operation)}plan.json`;
 
-/** Text from which a plan is made, where it is too long for one payload. */
+/** The name of the text that holds a plan's input, if that is too long for one payload. */
 export const planInput = ({ again = false }: { readonly again?: boolean }): string =>
   again ? 'plan-input-again' : 'plan-input';
 
-/** Hash of all that a plan was made from. */
+/** The key of the hash of all inputs of a plan. */
 export const planSourcesKey = (operation: string): string => `${operationFolder(operation)}plan-grounds.txt`;
 
-/** Where a part of a plan stands in it, such as `['rolls', 17]`; nowhere is all of it. */
+/** A path within a plan, such as `['rolls', 17]`. The empty path is the whole plan. */
 export type PlanPath = readonly (string | number)[];
 
-/** A part of a plan as text. */
+/** The JSON text of the value at a path in a plan. */
 export function partOfPlan(text: string, path: PlanPath): string {
   if (path.length === 0) return text;
   const part = path.reduce<unknown>(
@@ -25,7 +25,7 @@ export function partOfPlan(text: string, path: PlanPath): string {
 }
 
 /**
- * A plan's text for the store, in which each user data is replaced by where it lies, and these texts by their keys.
+ * Serializes a plan for the zone store. Each `userData` is replaced by a reference, and returned in `texts` by its key.
  */
 export function splitPlan(
   plan: unknown,

@@ -1,17 +1,17 @@
 import { printable } from './printable.ts';
 import { redactUrls } from './url-credentials.ts';
 
-/** Somebody who did something: an account, and the person's name where it is known. */
+/** An actor's id, and its display name if that is known. */
 interface Person {
   readonly actor: string;
   readonly actorName?: string | undefined;
 }
 
-/** Who it was, as people read it: `Alice Doe (slack:U123)`, `alice@example.com`. */
+/** Formats an actor: `Alice Doe (slack:U123)`, `alice@example.com`. */
 export const personName = ({ actor, actorName }: Person): string =>
   printable(actorName === undefined ? actor : `${actorName} (${actor})`);
 
-/** `: the reason`, to follow who did something; empty without a reason. */
+/** Formats a reason as `: the reason`, to follow an actor's name; empty if there is no reason. */
 export const reasonSuffix = (reason: string | undefined): string => (reason ? `: ${printable(reason)}` : '');
 
 /** A reason is stored in the history and the record, so a credential in a URL that it quotes is removed first. */

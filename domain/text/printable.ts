@@ -16,7 +16,9 @@ export const printableLines = (text: string): string => escapeControls(redactUrl
 /** A value within a line, such as a reason or a name. A line break is shown as `\n`, so the value cannot add a line. */
 export const printable = (text: string): string => printableLines(text).replaceAll('\n', '\\n');
 
-/** A message that may have several lines. Those after the first are indented, so none of them looks like the next entry. */
+/**
+ * A message that may have several lines. Those after the first are indented, so none of them looks like the next entry.
+ */
 export const printableMessage = (text: string): string =>
   printableLines(text).replace(/\n(?! {2}|\n|$)/g, '\n  ');
 

@@ -11,7 +11,7 @@ export function nearestWord(word: string, candidates: Iterable<string>): string 
   return nearest;
 }
 
-/** How many letters must be added, dropped, changed or swapped with their neighbour to make `b` of `a`. */
+/** The number of insertions, deletions, substitutions and adjacent swaps that turn `a` into `b`. */
 function editDistance(a: string, b: string): number {
   let [before, row] = [[] as number[], Array.from({ length: b.length + 1 }, (_, at) => at)];
   for (let i = 1; i <= a.length; i++) {

@@ -1,4 +1,4 @@
-/** Moments as people read them: the day only where it is another one than today, always in UTC. */
+/** Formats times for display, in UTC. The date is left out if it is today. */
 import { duration } from '../durations.ts';
 
 /** `17:37:25` today, `2026-11-22 17:37:25` otherwise. */
@@ -7,7 +7,7 @@ export function moment(iso: string, now = Date.now()): string {
   return text.startsWith(new Date(now).toISOString().slice(0, 10)) ? text.slice(11) : text;
 }
 
-/** The same with how long it still is: `17:37:25 UTC (in 16 min 3 s)`. */
+/** Formats a deadline with the time remaining: `17:37:25 UTC (in 16 min 3 s)`. */
 export function deadline(iso: string, now = Date.now()): string {
   const left = Date.parse(iso) - now;
   return `${moment(iso, now)} UTC (${left > 0 ? `in ${duration(left)}` : 'now'})`;

@@ -1,12 +1,12 @@
-/** A text of at most so many characters, never ending within one that takes two. */
-export const cut = (text: string, most: number): string =>
-  text.length > most ? `${text.slice(0, most - 1).replace(/[\ud800-\udbff]$/, '')}…` : text;
+/** Truncates text with an ellipsis, without splitting a surrogate pair. */
+export const cut = (text: string, max: number): string =>
+  text.length > max ? `${text.slice(0, max - 1).replace(/[\ud800-\udbff]$/, '')}…` : text;
 
-/** The first of some lines, each cut, and how many more there are. */
+/** The first lines of a list, each truncated, followed by the number of lines left out. */
 export function cutLines(
   all: readonly string[],
-  most: { readonly lines: number; readonly characters: number },
+  max: { readonly lines: number; readonly characters: number },
 ): string[] {
-  const named = all.slice(0, most.lines).map((line) => cut(line, most.characters));
-  return all.length > most.lines ? [...named, `and ${all.length - most.lines} more`] : named;
+  const named = all.slice(0, max.lines).map((line) => cut(line, max.characters));
+  return all.length > max.lines ? [...named, `and ${all.length - max.lines} more`] : named;
 }

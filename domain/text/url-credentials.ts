@@ -1,4 +1,6 @@
-/** Finds and hides credentials inside URLs: a user with a password, a token in the query, the path of a chat webhook. */
+/**
+ * Finds and hides credentials inside URLs: a user with a password, a token in the query, the path of a chat webhook.
+ */
 
 const MASK = '***';
 
@@ -6,7 +8,10 @@ const MASK = '***';
 const SECRET_NAME =
   /(token|secret|password|passwd|pwd|signature|credential|(api|access|auth|routing|secret)[-_]?key|^sig)$/i;
 
-/** Each pattern captures the text before a credential, and then the credential. Lengths are bounded to keep the search linear. */
+/**
+ * Each pattern captures the text before a credential, and then the credential. Lengths are bounded to keep the search
+ * linear.
+ */
 const USER_INFO: readonly RegExp[] = [
   /(:\/\/)([^\s/?#:"<>[]{0,256}:[^\s/?#"]{1,4096})(?=@)/g,
   // A password with an unencoded "/", "?" or "#". A port, or a variable that stands for one, is not a password.
@@ -73,7 +78,10 @@ export function findUrlCredentials(value: unknown, path = ''): FoundCredential[]
 const isPlainObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   Object.prototype.toString.call(value) === '[object Object]';
 
-/** The URL without its user, password and, if a token is in it, its query: what may be stored to say where a file came from. */
+/**
+ * The URL without its user, password and, if a token is in it, its query: what may be stored to say where a file came
+ * from.
+ */
 export function withoutCredentials(url: string): string {
   if (!hasUrlCredentials(url)) return url;
   const bare = redactUrls(url).replace(`://${MASK}@`, '://');

@@ -1,4 +1,7 @@
-/** What instances are given by their machine: a folder for each user, which it fills before anybody starts. */
+/**
+ * The credentials and secrets that pods mount from their node. Its agent fills one directory per user before they
+ * start.
+ */
 import { InvalidInput } from '../../errors.ts';
 import {
   CREDENTIALS_ANNOTATION,
@@ -19,19 +22,19 @@ import {
 import type { ServiceSpec } from '../spec/service.ts';
 import type { ServiceShape } from './shape.ts';
 
-interface GivenFolder {
+interface NodeFolder {
   readonly name: string;
-  /** On the machine. */
+  /** The path on the node. */
   readonly folder: string;
-  /** Where containers see it. */
+  /** The mount point in containers. */
   readonly target: string;
-  /** By which the machine's agent knows what is to be there. */
+  /** The pod annotation that tells the node's agent what to put there. */
   readonly annotation: readonly [name: string, wanted: WantedCredentials | WantedSecrets];
-  /** Files of it that containers see elsewhere, too. */
+  /** Files that are also mounted at a path of their own. */
   readonly files?: readonly { readonly subPath: string; readonly mountPath: string }[];
 }
 
-/** Parts of a pod; none for a service that needs nothing of its machine. */
+/** The pod's annotations, volumes and mounts for credentials and secrets. They are empty if the service has none. */
 export function givenByNode(
   service: string,
   {
@@ -42,8 +45,8 @@ export function givenByNode(
 ) {
   const users = [...new Set(containers.map(({ user }) => user))].toSorted((a, b) => a - b);
   const folders = [
-    ...(credentials.length === 0 ? [] : [givenCredentials(service, credentials, users)]),
-    ...(secrets.length === 0 ? [] : [givenSecrets(service, secrets, users)]),
+    ...(credentials.length === 0 ? [] : [credentialsMount(service, credentials, users)]),
+    ...(secrets.length === 0 ? [] : [secretsMount(service, secrets, users)]),
   ];
   const annotations = folders.map(
     ({ annotation: [name, wanted] }) => [name, JSON.stringify(wanted)] as const,
@@ -53,7 +56,7 @@ export function givenByNode(
     volumes: folders.flatMap(({ name, folder }) =>
       users.map((user) => ({
         name: `${name}-${user}`,
-        // The machine's agent makes it once all is there; until then the kubelet starts nobody.
+        // The agent creates the directory once all files are ready. Until then the kubelet does not start the pod.
         hostPath: { path: userFolder(folder, user), type: 'Directory' },
       })),
     ),
@@ -64,18 +67,18 @@ export function givenByNode(
   };
 }
 
-const givenCredentials = (
+const credentialsMount = (
   service: string,
   credentials: readonly Credential[],
   users: number[],
-): GivenFolder => ({
+): NodeFolder => ({
   name: 'credentials',
   folder: credentialsFolder(service, credentials),
   target: CREDENTIALS_TARGET,
   annotation: [CREDENTIALS_ANNOTATION, { service, credentials: [...credentials], users }],
 });
 
-function givenSecrets(service: string, secrets: readonly Secret[], users: number[]): GivenFolder {
+function secretsMount(service: string, secrets: readonly Secret[], users: number[]): NodeFolder {
   const wanted = secrets.map(({ name, version = '', mode }) => ({ name, version, mode }));
   return {
     name: 'secrets',
@@ -88,15 +91,15 @@ function givenSecrets(service: string, secrets: readonly Secret[], users: number
   };
 }
 
-/** Whether a service's instances wait for something that only their own node is given. */
+/** True if a service's pods wait for credentials or secrets from their node. */
 export const needsItsNode = (
   spec: Pick<ServiceSpec, 'service_credentials' | 'secrets' | 'oauth2_clients'>,
 ): boolean => spec.service_credentials.length + allSecrets(spec).length > 0;
 
-/** @throws {InvalidInput} for a service with credentials, in a zone that has no authority to sign them */
+/** For a zone without a services CA. @throws {InvalidInput} if the service has credentials */
 export function mustNeedNone(zone: string, service: string, { service_credentials: all }: ServiceSpec): void {
   if (all.length === 0) return;
   const path = `${service}.service_credentials`;
-  const expected = `none in zone "${zone}": an earlier version made it, without the authority that signs them. Create a new zone for "${service}", or leave them out`;
+  const expected = `none in zone "${zone}": an earlier release created it without the CA that signs them. Create a new zone for "${service}", or leave them out`;
   throw new InvalidInput(`service "${service}"`, [{ path, value: all.map(({ name }) => name), expected }]);
 }

@@ -7,7 +7,7 @@ import type { Generation } from '../state/record.ts';
 import type { HealthCheck, ServiceShape } from './shape.ts';
 import { UNIT_LABEL, UNIT_USER } from './unit.ts';
 
-/** What the objects of services bear beside what agents look at. */
+/** Labels and annotations of a service's Kubernetes objects, besides those that node agents read. */
 export const GENERATION_LABEL = 'zonewright.dev/generation';
 export const VERSION_LABEL = 'zonewright.dev/version';
 export const OPERATION_ANNOTATION = 'zonewright.dev/operation';
@@ -30,16 +30,16 @@ export interface GenerationObject {
   readonly shape: ServiceShape;
 }
 
-/** Longest that a container may take to end after SIGTERM; by then nothing is asked of it any more. */
+/** How long a container may take to exit after SIGTERM. It has been drained by then. */
 const GRACE_SECONDS = 30;
 
 /**
- * The StatefulSet of a generation, as JSON, without instances. Its pods are never updated in place, all of a step start
- * and stop at the same time, and none is routed before the presence agent says that it serves.
+ * The StatefulSet of a generation, with zero replicas. Its pods are never updated in place, and start and stop in
+ * parallel. A readiness gate keeps each pod unready until its node's agent has registered it.
  */
 export function statefulSet({ service, generation, version, first, shape }: GenerationObject) {
   const selected = generationLabels(service, { generation });
-  const given = givenByNode(service, shape);
+  const fromNode = givenByNode(service, shape);
   const unit = shape.unit ? { [UNIT_LABEL]: 'true' } : {};
   const labels = { ...selected, [VERSION_LABEL]: version, ...MANAGED, ...unit };
   return {
@@ -53,15 +53,18 @@ export function statefulSet({ service, generation, version, first, shape }: Gene
       podManagementPolicy: 'Parallel',
       updateStrategy: { type: 'OnDelete' },
       selector: { matchLabels: selected },
-      template: { metadata: { labels, ...given.metadata }, spec: podSpec(service, selected, shape, given) },
+      template: {
+        metadata: { labels, ...fromNode.metadata },
+        spec: podSpec(service, selected, shape, fromNode),
+      },
     },
   } as const;
 }
 
 type Labels = Readonly<Record<string, string>>;
-type Given = ReturnType<typeof givenByNode>;
+type NodeMounts = ReturnType<typeof givenByNode>;
 
-function podSpec(service: string, selected: Labels, shape: ServiceShape, given: Given) {
+function podSpec(service: string, selected: Labels, shape: ServiceShape, fromNode: NodeMounts) {
   const { containers, serving, health } = shape;
   // Maps, because a container may be called "constructor".
   const args = new Map(Object.entries(shape.args));
@@ -79,7 +82,7 @@ function podSpec(service: string, selected: Labels, shape: ServiceShape, given: 
         maxSkew: 1,
         topologyKey: HOST,
         whenUnsatisfiable: 'DoNotSchedule',
-        // A node that is cordoned or silent keeps none of the others from taking its share.
+        // Ignore cordoned and unreachable nodes, so that the other nodes can take their share.
         nodeTaintsPolicy: 'Honor',
         labelSelector: { matchLabels: selected },
       },
@@ -87,7 +90,7 @@ function podSpec(service: string, selected: Labels, shape: ServiceShape, given: 
     securityContext: {
       runAsNonRoot: true,
       seccompProfile: { type: 'RuntimeDefault' },
-      // So that a port below 1024 takes no root either.
+      // Allows binding a port below 1024 without root.
       ...(Object.values(shape.ports).some((port) => port < 1_024)
         ? { sysctls: [{ name: 'net.ipv4.ip_unprivileged_port_start', value: '0' }] }
         : {}),
@@ -98,15 +101,15 @@ function podSpec(service: string, selected: Labels, shape: ServiceShape, given: 
       image: one.image,
       imagePullPolicy: 'IfNotPresent',
       securityContext: {
-        runAsUser: numberOf(one),
-        runAsGroup: numberOf(one),
+        runAsUser: uidOf(one),
+        runAsGroup: uidOf(one),
         allowPrivilegeEscalation: false,
         capabilities: { drop: ['ALL'] },
       },
-      // So that why it ended is known to whoever may read pods, without a way to its node.
+      // Puts the end of the log into the pod's status, where it can be read without access to the node.
       terminationMessagePolicy: 'FallbackToLogsOnError',
-      env: [...aboutItself(service), ...variablesOf(one, literal)],
-      ...(one.resources === undefined ? {} : { resources: shareOf(one.resources) }),
+      env: [...identityVariables(service), ...variablesOf(one, literal)],
+      ...(one.resources === undefined ? {} : { resources: resourceRequirements(one.resources) }),
       ...(args.has(one.name) ? { args: args.get(one.name)?.map(literal) } : {}),
       ...(ports.get(one.name) === undefined
         ? {}
@@ -116,14 +119,14 @@ function podSpec(service: string, selected: Labels, shape: ServiceShape, given: 
             ],
           }),
       ...(ports.get(one.name) === health.port ? { readinessProbe: probe(health) } : {}),
-      volumeMounts: [...mountsOf(one), ...given.mountsOf(one.user)],
+      volumeMounts: [...mountsOf(one), ...fromNode.mountsOf(one.user)],
     })),
-    volumes: [...volumes, ...given.volumes],
+    volumes: [...volumes, ...fromNode.volumes],
   };
 }
 
-/** What an instance is told of itself; its number ends its host name, too: `web-g2-7`. */
-const aboutItself = (service: string) => {
+/** The variables that tell an instance its identity. Its host name also ends with its number: `web-g2-7`. */
+const identityVariables = (service: string) => {
   const field = (name: string, fieldPath: string) => ({
     name: `${OWN_VARIABLES}${name}`,
     valueFrom: { fieldRef: { fieldPath } },
@@ -138,16 +141,18 @@ const aboutItself = (service: string) => {
 
 type ShapedContainer = ServiceShape['containers'][number];
 
-/** What keeps the place of a unit needs no file of it. */
-const numberOf = ({ user }: ShapedContainer): number => (user === UNIT_USER ? NOBODY : user);
+/** A unit's placeholder container reads none of the unit's files, so it can run as any user. */
+const uidOf = ({ user }: ShapedContainer): number => (user === UNIT_USER ? NOBODY : user);
 
 const variablesOf = ({ environment = {} }: ShapedContainer, literal: (text: string) => string) =>
   Object.entries(environment)
     .map(([name, value]) => ({ name, value: literal(value) }))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1));
 
-/** Processors are shared out when they are short; memory cannot be taken back, so nobody gets more than was kept. */
-const shareOf = ({ cpu, memory }: NonNullable<ShapedContainer['resources']>) => ({
+/**
+ * CPU has no limit, because it can be shared under contention. Memory cannot be reclaimed, so its limit is its request.
+ */
+const resourceRequirements = ({ cpu, memory }: NonNullable<ShapedContainer['resources']>) => ({
   requests: {
     ...(cpu === undefined ? {} : { cpu: String(cpu) }),
     ...(memory === undefined ? {} : { memory }),
@@ -165,8 +170,8 @@ const probe = ({ type, secure, port, path, intervalSeconds, timeoutSeconds, fail
 });
 
 /**
- * One budget for all generations of a service, in whole instances: announced ones are not evicted below it. What is
- * withdrawn counts no longer and may go at once.
+ * One PodDisruptionBudget for all generations of a service. It counts registered instances only, so a deregistered one
+ * can be evicted at once.
  */
 export const disruptionBudget = (service: string, minAvailable: number) =>
   ({
@@ -180,15 +185,13 @@ export const disruptionBudget = (service: string, minAvailable: number) =>
     },
   }) as const;
 
-// Which nodes take an instance, as the scheduler is told.
-
 const HOST = 'kubernetes.io/hostname';
 
 /**
- * The nodes that its placement names; pods that run when that changes stay until they are replaced. Where no two may share
- * one, those of the generation before may still be beside it until they stop.
+ * Restricts pods to the nodes of the service's placement. Running pods stay when the placement changes. With
+ * `one_per_node`, the anti-affinity applies within a generation, so an old and a new instance can share a node.
  *
- * @param matchLabels of its generation
+ * @param matchLabels the labels of the generation
  */
 const affinityOf = (
   service: string,
@@ -213,13 +216,15 @@ const affinityOf = (
 
 type Mounting = Pick<ServiceShape['containers'][number], 'volumes' | 'user'>;
 
-/** Where the folders are seen while they change hands. */
-const SEEN = '/volumes';
-const GIVE = `give() {
+/** Where the init container mounts the volumes to change their owner. */
+const INIT_MOUNTS = '/volumes';
+const CHOWN_FUNCTION = `give() {
   [ "$(stat -c %u "$1")" != 0 ] || [ -n "$(ls -A "$1" | grep -vx lost+found)" ] || chown "$2:$2" "$1"
 }`;
 
-/** Paths of the machine in a pod, in an order of their own: a plan is the same however its file was written, or kept meanwhile. */
+/**
+ * The pod's hostPath volumes. They are sorted, so that the plan's hash does not depend on the key order in the file.
+ */
 function volumesOf(containers: readonly Mounting[]) {
   const paths = [...new Set(containers.flatMap(({ volumes }) => Object.keys(volumes)))].toSorted();
   const nameOf = (path: string) => `path-${paths.indexOf(path)}`;
@@ -234,12 +239,15 @@ function volumesOf(containers: readonly Mounting[]) {
         const target = volumes[path];
         return target === undefined ? [] : [{ name: nameOf(path), ...mountOf(target) }];
       }),
-    initContainers: writers.length === 0 ? [] : [giving(writers)],
+    initContainers: writers.length === 0 ? [] : [chownContainer(writers)],
   };
 }
 
-/** The machine makes a folder that is not there, as root's: an empty one is given to the user who shall write there, any other stays whose it is. */
-const giving = (writers: readonly { readonly name: string; readonly user: number }[]) => ({
+/**
+ * An init container that gives an empty, root-owned volume to the user that writes to it. Other volumes keep their
+ * owner.
+ */
+const chownContainer = (writers: readonly { readonly name: string; readonly user: number }[]) => ({
   name: 'volumes',
   image: 'zonewright.dev/busybox:1',
   imagePullPolicy: 'IfNotPresent',
@@ -254,7 +262,7 @@ const giving = (writers: readonly { readonly name: string; readonly user: number
   args: [
     '/bin/sh',
     '-ec',
-    [GIVE, ...writers.map(({ name, user }) => `give ${SEEN}/${name} ${user}`)].join('\n'),
+    [CHOWN_FUNCTION, ...writers.map(({ name, user }) => `give ${INIT_MOUNTS}/${name} ${user}`)].join('\n'),
   ],
-  volumeMounts: writers.map(({ name }) => ({ name, mountPath: `${SEEN}/${name}` })),
+  volumeMounts: writers.map(({ name }) => ({ name, mountPath: `${INIT_MOUNTS}/${name}` })),
 });

@@ -10,32 +10,32 @@ import type { ServiceSpec } from '../spec/service.ts';
 import { placeOf, unitPort } from './unit.ts';
 import { argumentsOf, referenceNotes } from '../spec/values.ts';
 
-/** `/definitions/<service>` in the discovery etcd: what is to be known of a service beside its instances. */
+/** `/definitions/<service>` in the discovery etcd: how a service is routed, apart from its instances. */
 export interface ServiceDefinition {
   readonly scheme: 'http' | 'https' | 'tcp';
-  /** Port of the border, of TCP services that are published. */
+  /** The port on borders, for a published TCP service. */
   readonly hostPort?: number | undefined;
-  /** Port of workers that leads to it. */
+  /** The port on worker nodes that forwards to the service. */
   readonly workerPort?: number | undefined;
-  /** `<name>.<domain>`; none where it is not published. */
+  /** Host names of the form `<name>.<domain>`; empty if the service is not published. */
   readonly publicNames: readonly string[];
-  /** Only for people who are signed in. */
+  /** Only signed-in users are admitted. */
   readonly signIn?: true | undefined;
   readonly port: number;
-  /** Ports by the names of its containers. */
+  /** Ports by container name. */
   readonly containers?: Readonly<Record<string, number>> | undefined;
-  /** How long connections may take to end at an instance that routers no longer know. */
+  /** How long connections to a deregistered instance may take to close. */
   readonly drainSeconds: number;
-  /** Whether it is a user of the discovery etcd. */
+  /** True if the service has a user in the discovery etcd. */
   readonly coordination?: true | undefined;
-  /** Where Prometheus asks each instance. */
+  /** The endpoints that Prometheus scrapes on each instance. */
   readonly metrics?: ServiceSpec['monitoring_endpoints'] | undefined;
 }
 
-/** How an instance is asked whether it is well. */
+/** The readiness check of an instance. */
 export interface HealthCheck {
   readonly type: 'http' | 'tcp';
-  /** Asked by HTTPS. */
+  /** The check uses HTTPS. */
   readonly secure?: true;
   readonly port: number;
   readonly path: string;
@@ -44,7 +44,7 @@ export interface HealthCheck {
   readonly failures: number;
 }
 
-/** What of a service's specification an instance is made of. Two instances of one shape are of one version. */
+/** The parts of a service's specification that determine its pods. The service's version is a hash of them. */
 export interface ServiceShape {
   readonly containers: readonly Pick<
     Container,
@@ -52,22 +52,22 @@ export interface ServiceShape {
   >[];
   readonly args: Readonly<Record<string, readonly string[]>>;
   readonly ports: Readonly<Record<string, number>>;
-  /** Container whose port is announced. */
+  /** The container whose port is registered for routing. */
   readonly serving: string;
   readonly port: number;
   readonly health: HealthCheck;
-  /** Its container only keeps the place of a unit of the machine. */
+  /** The container is only a placeholder for a systemd unit on the node. */
   readonly unit?: true;
   /** Its pods have every `$` in arguments and variables doubled, because the kubelet would change some of them. */
   readonly escaped?: true;
-  /** No two on one node. */
+  /** At most one instance runs on each node. */
   readonly onePerNode?: true;
-  /** Absent where it has none. */
+  /** Absent if the service has none. */
   readonly credentials?: readonly Credential[];
   readonly secrets?: readonly Secret[];
 }
 
-/** @throws {InvalidInput} for one that listens nowhere, which no file may have */
+/** @throws {InvalidInput} if the service has no port, which file validation also refuses */
 export function shapeOf(spec: ServiceSpec): ServiceShape {
   const port = spec.containers.length === 0 ? unitPort(spec) : undefined;
   const containers = port === undefined ? spec.containers : [placeOf(port)];
@@ -78,7 +78,7 @@ export function shapeOf(spec: ServiceSpec): ServiceShape {
   );
   if (serving?.port === undefined)
     throw new InvalidInput('a service', [
-      { path: 'containers', value: spec.containers, expected: 'one with the port that it listens on' },
+      { path: 'containers', value: spec.containers, expected: 'a container with a "port"' },
     ]);
   return {
     containers: containers.map(({ name, image, user, volumes, environment, resources }) => ({
@@ -126,7 +126,7 @@ const healthOf = (given: Health | undefined, port: number, secure: boolean): Hea
 /** Twelve hexadecimal digits: changes exactly when instances must be replaced. */
 export const versionOf = (shape: ServiceShape): string => sha256Hex(canonicalJson(shape)).slice(0, 12);
 
-/** Port of workers that leads to a service. */
+/** The service's `host_port`, which is opened on every worker node. */
 export const workerPortIn = ({ containers }: ServiceSpec): number | undefined =>
   containers.find(({ host_port: port }) => port !== undefined)?.host_port;
 
@@ -152,29 +152,31 @@ export function definitionOf(
   };
 }
 
-/** What is written in a service's specification and does nothing yet: one sentence each. */
+/**
+ * Notes about attributes that have no effect or a surprising one. They are part of the plan's hash: do not reword them.
+ */
 export function withoutHandler(name: string, spec: ServiceSpec): string[] {
-  const said: string[] = [];
-  const say = (is: boolean, what: string) => is && said.push(`${name}: ${what}`);
-  say(
+  const notes: string[] = [];
+  const noteIf = (is: boolean, what: string) => is && notes.push(`${name}: ${what}`);
+  noteIf(
     spec.public_endpoints.some(({ type }) => type !== undefined),
     'type of public_endpoints changes nothing: routers always follow the instances',
   );
   for (const { name: endpoint, scheme } of spec.public_endpoints)
-    say(
+    noteIf(
       scheme === undefined,
       `public endpoint "${endpoint}" is https, by default or as it says, and is not published: the zone's file has no "https"; "scheme: http" publishes it in clear`,
     );
   for (const { image } of spec.containers)
-    say(
+    noteIf(
       !/[@:][^/]*$/.test(image),
       `image "${image}" has neither tag nor digest: nodes may run different ones`,
     );
   for (const { resources: { memory } = {} } of spec.containers)
-    say(
+    noteIf(
       memory !== undefined && quantityValue(memory) < 2 ** 20,
       `memory "${memory}" is less than 1Mi, in which no container starts: a number without a suffix is bytes`,
     );
-  for (const note of referenceNotes(spec)) say(true, note);
-  return said;
+  for (const note of referenceNotes(spec)) noteIf(true, note);
+  return notes;
 }

@@ -1,34 +1,35 @@
 /**
- * Services without containers are units of their machines. A pod has the place, the address and the number of each, so
- * that it is started, routed, rolled and evicted as all instances are; the unit serves in the network of that pod.
+ * A service without containers runs as a systemd unit. Each instance has a placeholder pod, which gives it a node, an
+ * address and a number, so it is started, routed, rolled and evicted like any other. The unit runs in that pod's
+ * network.
  */
 import type { Container, Health, PublicEndpoint } from '../spec/attributes.ts';
 
-/** Stands for the user that a unit runs as, whom only its machine knows: no container is root's. */
+/** Stands for a unit's user, whose uid only the node knows. It is unambiguous, because no container runs as root. */
 export const UNIT_USER = 0;
 
-/** Label of pods that only keep the place of a unit, which the agent of their node starts. */
+/** Marks a placeholder pod. The node's agent starts the unit for it. */
 export const UNIT_LABEL = 'zonewright.dev/unit';
 
-/** What the image brings: a template, and so nothing that its machines run for themselves. */
+/** The unit must be a template, so that a service cannot name one of the machine's own units. */
 export const templatePath = (service: string): string => `/etc/systemd/system/${service}@.service`;
 export const unitName = (service: string, number: number): string => `${service}@${number}.service`;
 
-interface Listening {
+interface PortSources {
   readonly public_endpoints: readonly PublicEndpoint[];
   readonly monitoring_endpoints: readonly { readonly port: number }[];
   readonly health?: Health | undefined;
 }
 
-/** Port that a service without containers listens on; `undefined` where nothing says it. */
+/** The port of a service without containers; `undefined` if no endpoint or health check names one. */
 export const unitPort = ({
   public_endpoints: all,
   monitoring_endpoints: monitored,
   health,
-}: Listening): number | undefined =>
+}: PortSources): number | undefined =>
   (all.find(({ scheme }) => scheme !== undefined) ?? all[0])?.port ?? health?.port ?? monitored[0]?.port;
 
-/** The container of such a pod: in every image of a zone, and running until nobody listens at the port any more. */
+/** The placeholder container. Every zone image includes its image. After SIGTERM it runs until the port is closed. */
 export function placeOf(port: number): Container {
   const listens = `:${port.toString(16).toUpperCase().padStart(4, '0')} 0*:0000 0A`;
   const last = `while grep -qs '${listens}' /proc/net/tcp /proc/net/tcp6; do sleep 0.2; done; exit 0`;

@@ -24,25 +24,25 @@ export interface Removal {
   readonly generations: readonly Generation[];
 }
 
-/** Everything that brings a zone's services to what a file says. Plain JSON. */
+/** The changes that make a zone's services match a file. Plain JSON. */
 export interface ApplyPlan {
   readonly zone: string;
   readonly rolls: readonly RollPlan[];
   readonly adjustments: readonly Adjustment[];
   readonly unchanged: readonly string[];
-  /** Where those run that are not changed, as far as that is known. */
+  /** The placements of unchanged services, if they are known. */
   readonly placements: Readonly<Record<string, Placement>>;
-  /** What is written of a service and does nothing, or not what one would think: a sentence each. */
+  /** Notes about attributes that have no effect or a surprising one, by service. */
   readonly notes: Readonly<Record<string, readonly string[]>>;
-  /** How the specifications of services that change differ from what was applied last. */
+  /** How the specification of each changed service differs from the one that was applied last. */
   readonly changes: Readonly<Record<string, readonly string[]>>;
-  /** Services that the file does not name; taken away only where that was asked for. */
+  /** Running services that are not in the file. They are removed only with `prune`. */
   readonly gone: readonly Removal[];
   readonly prune: boolean;
   readonly hash: string;
 }
 
-/** The same by the names of services. */
+/** A plan reduced to the names of its services. */
 export interface ApplyOutline {
   readonly rolls: readonly string[];
   readonly adjustments: readonly string[];
@@ -69,57 +69,57 @@ export interface ApplyRequest {
   readonly running: Readonly<Record<string, Running>>;
   readonly options: RollOptions;
   readonly prune: boolean;
-  /** Names of the services that it is about; all without it. */
+  /** The services to plan. Default: all. */
   readonly only?: readonly string[] | undefined;
 }
 
-/** @throws {InvalidInput} when something would run nowhere, or be reached by what another service has */
+/** @throws {InvalidInput} if a service has no node to run on, or claims a name or port that is in use */
 export function planApply(request: ApplyRequest): ApplyPlan {
-  const { ground, running, options, prune, only } = request;
-  const services = endpointsIn(ground, request.services);
-  const isMeant = (service: string) => only === undefined || only.includes(service);
+  const { ground: zoneState, running, options, prune, only } = request;
+  const services = endpointsIn(zoneState, request.services);
+  const isSelected = (service: string) => only === undefined || only.includes(service);
   const rolls: RollPlan[] = [];
   const adjustments: Adjustment[] = [];
   const unchanged: string[] = [];
-  const named = Object.entries(services).filter(([service]) => isMeant(service));
+  const named = Object.entries(services).filter(([service]) => isSelected(service));
   for (const [service, spec] of named.toSorted(([a], [b]) => (a < b ? -1 : 1))) {
-    const change = planChange(changeRequest(ground, { service, spec, options }, running[service]));
+    const change = planChange(changeRequest(zoneState, { service, spec, options }, running[service]));
     if (change === undefined) unchanged.push(service);
     else if (isRoll(change)) rolls.push(change);
     else adjustments.push(change);
   }
   mustBeFree(
-    ground.zone,
+    zoneState.zone,
     Object.fromEntries([...rolls, ...adjustments].map(({ service, definition }) => [service, definition])),
-    definitionsOf({ ...ground.recorded, ...running }),
+    definitionsOf({ ...zoneState.recorded, ...running }),
   );
   const gone = Object.entries(running)
     .filter(
       ([service, { generations }]) =>
-        isMeant(service) && generations.length > 0 && !named.some(([name]) => name === service),
+        isSelected(service) && generations.length > 0 && !named.some(([name]) => name === service),
     )
     .map(([service, { generations }]) => ({ service, generations }))
     .toSorted((a, b) => (a.service < b.service ? -1 : 1));
   const plan = {
-    zone: ground.zone,
+    zone: zoneState.zone,
     rolls,
     adjustments,
     unchanged,
     gone,
     prune,
-    placements: placementsOf(ground, unchanged),
-    notes: notesOf(ground, Object.fromEntries(named), [...rolls, ...adjustments]),
+    placements: placementsOf(zoneState, unchanged),
+    notes: notesOf(zoneState, Object.fromEntries(named), [...rolls, ...adjustments]),
     changes: Object.fromEntries(
       [...rolls, ...adjustments].map(({ service, spec }) => [
         service,
-        changesText(ground.recorded[service]?.spec, spec),
+        changesText(zoneState.recorded[service]?.spec, spec),
       ]),
     ),
   };
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
 
-/** Services that have none are left out. */
+/** The notes of each service that has any. They are part of the plan's hash: do not reword them. */
 function notesOf(
   { publicPorts }: ZoneState,
   services: ServicesSpec,
@@ -131,10 +131,13 @@ function notesOf(
   const ports = new Map(closed);
   const all = Object.entries(services).map(([service, spec]) => {
     const port = ports.get(service);
-    const unheard = `${service}: port ${port} is not among the border's publicPorts, so nobody outside reaches it`;
-    return [service, [...withoutHandler(service, spec), ...(port === undefined ? [] : [unheard])]] as const;
+    const closedPortNote = `${service}: port ${port} is not among the border's publicPorts, so nobody outside reaches it`;
+    return [
+      service,
+      [...withoutHandler(service, spec), ...(port === undefined ? [] : [closedPortNote])],
+    ] as const;
   });
-  return Object.fromEntries(all.filter(([, said]) => said.length > 0));
+  return Object.fromEntries(all.filter(([, notes]) => notes.length > 0));
 }
 
 const placementsOf = ({ recorded }: ZoneState, services: readonly string[]): ApplyPlan['placements'] =>
@@ -145,18 +148,18 @@ const placementsOf = ({ recorded }: ZoneState, services: readonly string[]): App
     }),
   );
 
-/** A plan as a person reads it before approving it. */
-export function applyText(plan: ApplyPlan, ground: ZoneState): string {
+/** Formats a plan for approval. */
+export function applyText(plan: ApplyPlan, zoneState: ZoneState): string {
   const { rolls, adjustments, unchanged, placements, notes, gone, prune } = plan;
   const whereIs = (service: string) =>
     `${service}${placements[service] ? ` (on ${nodesText(placements[service])})` : ''}`;
   const lines = [
-    ...[...rolls, ...adjustments].map((one) => changeText(one, ground.recorded[one.service]?.spec)),
-    ...(unchanged.length > 0 ? [`as they are: ${unchanged.map(whereIs).join(', ')}`] : []),
+    ...[...rolls, ...adjustments].map((one) => changeText(one, zoneState.recorded[one.service]?.spec)),
+    ...(unchanged.length > 0 ? [`unchanged: ${unchanged.map(whereIs).join(', ')}`] : []),
     ...gone.map(({ service, generations }) =>
       prune
-        ? `${service}: ${generations.map((one) => instancesText(service, one)).join(', ')} go: withdrawn, drained, stopped`
-        : `${service}: runs, and the file does not name it; --prune stops it`,
+        ? `${service}: deregister, drain and stop ${generations.map((one) => instancesText(service, one)).join(', ')}`
+        : `${service}: is running but is not in the file; --prune stops it`,
     ),
     ...Object.values(notes)
       .flat()

@@ -1,16 +1,15 @@
-/** How many instances of a service are started at a time. */
 import { InvalidInput } from '../../errors.ts';
 import { countOfSome, type SomeInstances } from '../spec/strategy.ts';
 
-/** Each is a wait of its own in the history, which has no room for hundreds of them. */
-const MOST_BATCHES = 50;
+/** Each batch adds a wait to the workflow history, which has no room for hundreds. */
+const MAX_BATCHES = 50;
 
 /**
- * How many instances there are after each batch; the last is all of them.
+ * The cumulative number of instances after each batch. The last entry is `count`.
  *
- * @param wanted in a batch; a quarter of all, but at least ten, without it
- * @param first how many the first batch has, where that is another number
- * @throws {InvalidInput} when there would be too many batches
+ * @param wanted the batch size. Default: a quarter of `count`, but at least ten.
+ * @param first the size of the first batch, if it differs
+ * @throws {InvalidInput} if there would be too many batches
  */
 export function batchesOf(
   service: string,
@@ -20,9 +19,9 @@ export function batchesOf(
 ): number[] {
   const size = countOfSome(wanted, count);
   const batches = Math.ceil((count - first) / size);
-  if (batches > MOST_BATCHES) {
-    const least = Math.ceil(count / MOST_BATCHES);
-    const expected = `at least ${least}: ${count} instances are started in at most ${MOST_BATCHES} batches`;
+  if (batches > MAX_BATCHES) {
+    const least = Math.ceil(count / MAX_BATCHES);
+    const expected = `at least ${least}: ${count} instances are started in at most ${MAX_BATCHES} batches`;
     throw new InvalidInput(`the roll of "${service}"`, [{ path: 'batch', value: wanted, expected }]);
   }
   const others = Array.from({ length: batches }, (_, at) => Math.min(count, first + (at + 1) * size));

@@ -1,13 +1,13 @@
 /**
- * What the worker on a zone's border can do, in the words of `services.yml`. It is of the border's image, which may be older than
- * who plans: what it does not know it would leave out and report as done, or never take up.
+ * Which attributes of `services.yml` a border's Temporal worker supports. Its image may be older than the planner, and
+ * it would silently ignore an attribute that it does not know, or never pick up the activity.
  */
 import { z } from 'zod';
 import { InvalidInput } from '../../errors.ts';
 import { serviceSchema, type ServiceSpec } from '../spec/service.ts';
 
-/** What each border knows, also one that says nothing of this: it is from before they did. Nothing is ever added here. */
-const ALWAYS = new Set(
+/** The attributes that every border supports, including those too old to report any. Never add to this list. */
+const BASE_ATTRIBUTES = new Set(
   `scheduling_group num_instances drain_seconds min_available
   service_credentials.name service_credentials.enable_client service_credentials.client_cert_mode
   service_credentials.enable_server service_credentials.server_cert_mode service_credentials.extra_san
@@ -27,11 +27,11 @@ interface Schema {
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly items?: Schema;
   readonly anyOf?: readonly Schema[];
-  /** Of what is refused whatever its value. */
+  /** Set for an attribute that is always refused. */
   readonly not?: object;
 }
 
-/** `strategy.surge`; lists count as one of their items. */
+/** The dotted paths of a schema's attributes, such as `strategy.surge`. List indices are left out. */
 function pathsIn({ properties = {}, items, anyOf = [] }: Schema, at: readonly string[] = []): string[] {
   const own = Object.entries(properties).flatMap(([name, one]) => {
     const path = [...at, name];
@@ -41,14 +41,16 @@ function pathsIn({ properties = {}, items, anyOf = [] }: Schema, at: readonly st
   return [...own, ...[items ?? [], anyOf].flat().flatMap((one) => pathsIn(one, at))];
 }
 
-/** Attributes that not every border knows, as this version has them: what a border says, and what is looked for in files. */
+/**
+ * This release's attributes that older borders may lack. Borders report this list, and plans check files against it.
+ */
 export function laterAttributes(): readonly string[] {
   const schemaOf = () => z.toJSONSchema(serviceSchema, { io: 'input', unrepresentable: 'any' }) as Schema;
-  return (later ??= [...new Set(pathsIn(schemaOf()))].filter((path) => !ALWAYS.has(path)));
+  return (later ??= [...new Set(pathsIn(schemaOf()))].filter((path) => !BASE_ATTRIBUTES.has(path)));
 }
 let later: readonly string[] | undefined;
 
-/** What is given there, with its place; a new attribute has no default, or each service would seem to have it. */
+/** The values at an attribute path. A new attribute must have no default, or every service would seem to use it. */
 function givenAt(
   value: unknown,
   [name, ...rest]: readonly string[],
@@ -63,8 +65,8 @@ function givenAt(
 }
 
 /**
- * @param known later attributes that the border says it knows; `undefined` where nobody has asked it yet
- * @throws {InvalidInput} naming what the zone would not do
+ * @param known the newer attributes that the border reports; `undefined` if it has not been queried yet
+ * @throws {InvalidInput} naming each attribute that the border does not support
  */
 export function mustBeKnown(
   zone: string,
@@ -73,7 +75,7 @@ export function mustBeKnown(
   known: readonly string[] | undefined,
 ): void {
   if (known === undefined) return;
-  const expected = `nothing: the border of ${zone} has an earlier image, which does not know this. Leave it out, or give the borders a new image with "zonewright migrate ${zone}"`;
+  const expected = `no value: the border of ${zone} has an older image, which does not support this. Leave it out, or give the borders a new image with "zonewright migrate ${zone}"`;
   const issues = laterAttributes()
     .filter((path) => !known.includes(path))
     .flatMap((path) => givenAt(spec, path.split('.'), service))

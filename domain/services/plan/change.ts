@@ -1,4 +1,4 @@
-/** What brings one service to its specification: new instances, or the ones that run with what is around them. */
+/** Plans the change of one service: a roll to new instances, or an adjustment that keeps the running ones. */
 import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
@@ -28,7 +28,7 @@ import { shapeOf, versionOf, type HealthCheck, type ServiceDefinition } from '..
 import { countOfSome } from '../spec/strategy.ts';
 import { CORRECTED_NOTE, hasCorrectedValues, valueLines } from '../spec/values.ts';
 
-/** What somebody wants of one service. */
+/** The desired state of one service. */
 export interface DesiredService {
   readonly service: string;
   readonly spec: ServiceSpec;
@@ -36,60 +36,60 @@ export interface DesiredService {
   readonly restart?: boolean;
 }
 
-/** What an approval is given for where it is not known yet what will run until then. */
+/** The hash that is approved for a queued roll, whose plan cannot be computed until the roll before it ends. */
 export const queuedChangeHash = (
   zone: string,
   { service, spec, options, restart = false }: DesiredService,
 ): string => sha256Hex(canonicalJson({ queued: { zone, service, spec, options, restart } }));
 
 export interface ChangeRequest extends RollRequest {
-  /** As the service was specified last; absent where nobody knows. */
+  /** The specification that was applied last, if it is known. */
   readonly specified?: ServiceSpec | undefined;
-  /** What the zone's border knows of `services.yml` beyond what all do; absent where it was not asked. */
+  /** The newer attributes of `services.yml` that the zone's border supports; absent if it was not queried. */
   readonly known?: readonly string[] | undefined;
-  /** New instances also where the ones that run are of the right version. */
+  /** Replace the instances even if they already have the right version. */
   readonly restart?: boolean;
 }
 
-/** @param running what runs, by the record or as it was found; absent where nothing does */
+/** @param running the recorded or observed instances; `undefined` if there are none */
 export const changeRequest = (
-  ground: ZoneState,
-  wish: DesiredService,
+  zoneState: ZoneState,
+  desired: DesiredService,
   running: Running | undefined,
 ): ChangeRequest => ({
-  ...wish,
-  zone: ground.zone,
-  domain: ground.publicDomain ?? ground.domain,
-  images: ground.images,
-  hostVolumes: ground.hostVolumes,
-  hasServicesAuthority: ground.hasServicesAuthority,
-  isMonitored: ground.isMonitored,
+  ...desired,
+  zone: zoneState.zone,
+  domain: zoneState.publicDomain ?? zoneState.domain,
+  images: zoneState.images,
+  hostVolumes: zoneState.hostVolumes,
+  hasServicesAuthority: zoneState.hasServicesAuthority,
+  isMonitored: zoneState.isMonitored,
   running: running?.generations ?? [],
   definedAs: running?.definition,
   known: running?.known,
-  specified: ground.recorded[wish.service]?.spec,
-  workers: ground.workers,
-  placedAt: ground.recorded[wish.service]?.placement,
+  specified: zoneState.recorded[desired.service]?.spec,
+  workers: zoneState.workers,
+  placedAt: zoneState.recorded[desired.service]?.placement,
 });
 
-/** A service whose instances stay, but for those that are too few or too many. Plain JSON. */
+/** A change that keeps a service's instances, apart from scaling up or down. Plain JSON. */
 export interface Adjustment {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
-  /** As it runs. */
+  /** The running generation. */
   readonly runs: Generation;
-  /** How many there shall be: those with the highest numbers come or go. */
+  /** The desired number of instances. Those with the highest numbers are added or removed. */
   readonly count: number;
-  /** How many new ones there are after each batch; none where none are missing. */
+  /** The cumulative number of new instances after each batch; empty if none are added. */
   readonly batches: readonly number[];
   readonly health: HealthCheck;
   readonly definition: ServiceDefinition;
   readonly definedAs?: ServiceDefinition;
-  /** Absent where an earlier version left it to chance. */
+  /** Absent if an earlier release left the placement to the scheduler. */
   readonly placement?: Placement;
   readonly placedAt?: Placement;
-  /** Announced instances that evictions must leave from then on. */
+  /** The new disruption budget: how many instances must keep serving during evictions. */
   readonly minAvailable: number;
   readonly options: RollOptions;
   readonly hash: string;
@@ -100,8 +100,8 @@ export type ServiceChange = RollPlan | Adjustment;
 export const isRoll = (change: ServiceChange): change is RollPlan => 'next' in change;
 
 /**
- * @returns `undefined` when exactly what the specification asks for runs
- * @throws {InvalidInput} when nothing would run, or nowhere
+ * @returns `undefined` if the running service already matches the specification
+ * @throws {InvalidInput} if the service cannot run in this zone
  */
 export function planChange(request: ChangeRequest): ServiceChange | undefined {
   const { zone, service, spec, running, known, restart = false } = request;
@@ -115,14 +115,14 @@ export function planChange(request: ChangeRequest): ServiceChange | undefined {
   return stays ? adjustment(request, only) : planRoll(request);
 }
 
-/** Where those that run can stay, with those that come; `undefined` where one has to move, or nobody knows. */
+/** A placement that keeps the running instances on their nodes; `undefined` if one must move or none is recorded. */
 const placementFor = (
   { service, spec, workers, placedAt }: ChangeRequest,
   runs: Generation,
 ): Placement | undefined =>
   placedAt && placeMore(placedAt, placementOf(service, spec, workers), countOf(spec, workers) - runs.count);
 
-/** @throws {ZonewrightError} of type `Conflict` instead of planning nothing */
+/** @throws {ZonewrightError} `Conflict` if there is nothing to change */
 export function mustChange(request: ChangeRequest): ServiceChange {
   const change = planChange(request);
   if (change) return change;
@@ -142,7 +142,7 @@ function adjustment(request: ChangeRequest, runs: Generation): Adjustment | unde
   const count = countOf(spec, request.workers);
   const placement = placementFor(request, runs);
   const batch = options.batch ?? spec.strategy?.batch;
-  // Fewer may stay where none could be started.
+  // Scaling down is allowed even if the zone could no longer start this service.
   if (count > runs.count || count === 0) mustRunSomewhere(request);
   const definition = definitionIn(service, spec, request.domain);
   const isDefined =
@@ -175,7 +175,7 @@ export const added = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Gene
   count: Math.max(0, count - runs.count),
 });
 
-/** Instances that an adjustment ends. */
+/** Instances that an adjustment stops. */
 export const ended = ({ runs, count }: Pick<Adjustment, 'runs' | 'count'>): Generation => ({
   ...runs,
   first: runs.first + count,
@@ -189,7 +189,7 @@ function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpe
   return !old.some((one) => one.version === version || isUnchangedLegacy(one, specified, specified));
 }
 
-/** @param specified as the service was specified last */
+/** @param specified the specification that was applied last */
 export function changeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
   const differences = changesText(specified, change.spec).map((line) => `  ${line}`);
   if (isRoll(change)) {
@@ -214,14 +214,14 @@ export function changeText(change: ServiceChange, specified: ServiceSpec | undef
       ? [`  stop       ${instancesText(service, fewer)}, drained for ${spec.drain_seconds} s at most`]
       : []),
     ...(placement === undefined ? [] : [`  nodes      ${nodesText(placement)}`]),
-    `  evictions  leave ${minAvailable} announced`,
+    `  evictions  must leave ${minAvailable} serving`,
     ...differences,
   ].join('\n');
 }
 
 /*
- * Recognizes instances that release 0.1.0 started. It computed versions and definitions from fewer fields, so without this
- * an unchanged `services.yml` would replace them all.
+ * Recognizes instances that release 0.1.0 started. It computed versions and definitions from fewer fields, so without
+ * this an unchanged `services.yml` would replace them all.
  */
 
 /** True if 0.1.0 would have given this version to instances of this specification. */

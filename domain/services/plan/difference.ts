@@ -1,11 +1,11 @@
-/** How two specifications of a service differ, as a person compares them. */
+/** Compares two specifications of a service. The resulting lines are part of the plan's hash: do not reword them. */
 import { isSame } from '../../same.ts';
 import { printableJson } from '../../text/printable.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 
 /** One value that differs; absent on the side that does not have it. */
 export interface Difference {
-  /** `containers.web.image`: entries of lists by their names. */
+  /** A path such as `containers.web.image`. List entries are identified by name. */
   readonly path: string;
   readonly before?: unknown;
   readonly after?: unknown;
@@ -26,7 +26,7 @@ function between(path: string, before: unknown, after: unknown): Difference[] {
   );
 }
 
-/** What can be compared part by part: objects, and lists whose entries have names of their own. */
+/** The fields of an object, or of a list whose entries have unique names; `undefined` for any other value. */
 function fieldsOf(value: unknown): Fields | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
   if (!Array.isArray(value)) return value as Fields;
@@ -35,7 +35,7 @@ function fieldsOf(value: unknown): Fields | undefined {
   return areNames ? Object.fromEntries(value.map((entry, at) => [names[at], entry])) : undefined;
 }
 
-/** A line for each: `containers.web.image: "web:1" → "web:2"`; none for a service that was not there. */
+/** One line per difference: `containers.web.image: "web:1" → "web:2"`. Empty for a new service. */
 export const changesText = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
   before === undefined
     ? []
@@ -43,10 +43,9 @@ export const changesText = (before: ServiceSpec | undefined, after: ServiceSpec)
         ({ path, ...values }) => `${path}: ${valueText(values.before)} → ${valueText(values.after)}`,
       );
 
-/** What one line has room for. */
-const MOST_LETTERS = 100;
+const MAX_VALUE_LENGTH = 100;
 
 function valueText(value: unknown): string {
   const text = value === undefined ? 'nothing' : printableJson(value);
-  return text.length > MOST_LETTERS ? `${text.slice(0, MOST_LETTERS)}…` : text;
+  return text.length > MAX_VALUE_LENGTH ? `${text.slice(0, MAX_VALUE_LENGTH)}…` : text;
 }

@@ -2,12 +2,12 @@ import { clashes, type Reach } from '../../discovery/claims.ts';
 import { InvalidInput } from '../../errors.ts';
 
 /**
- * A name or port goes from one service to another in two steps, given up and then taken: in between routers would have
- * to choose.
+ * Checks that no service claims a name or port that is in use. Moving one between services takes two applies, one to
+ * release it and one to claim it, so that routers never see both claims.
  *
- * @param wanted how services shall be reached
- * @param held how those of the zone are reached now, wherever they were written down
- * @throws {InvalidInput} naming what somebody else has
+ * @param wanted the planned claims
+ * @param held the current claims of all services in the zone, whichever file they came from
+ * @throws {InvalidInput} naming each conflict
  */
 export function mustBeFree(
   zone: string,
@@ -20,13 +20,13 @@ export function mustBeFree(
       path:
         of === 'service' ? service : `${service}.${of === 'host_port' ? 'containers' : 'public_endpoints'}`,
       value,
-      expected: `another ${of === 'port' || of === 'host_port' ? 'port' : 'name'} than ${holder}, which ${zone} has`,
+      expected: `a ${of === 'port' || of === 'host_port' ? 'port' : 'name'} other than ${holder} in ${zone}`,
     })),
   );
   if (issues.length > 0) throw new InvalidInput(`services in ${zone}`, issues);
 }
 
-/** How services that were looked up or recorded are reached; one that is not has nothing. */
+/** The definitions of observed or recorded services. Services without one are left out. */
 export const definitionsOf = (
   services: Readonly<Record<string, { readonly definition?: Reach | undefined }>>,
 ): Record<string, Reach> =>

@@ -1,21 +1,22 @@
-/** In which order new instances come and old ones go where there is no room for all of both. */
 import { InvalidInput } from '../../errors.ts';
 import type { Generation } from '../state/record.ts';
 
-/** One after the other: so many new ones there are then, or these of the old ones leave. */
+/**
+ * One step of a roll with limited surge: scale the new generation up to `start`, or stop the old instances in `stop`.
+ */
 export type Move = { readonly start: number } | { readonly stop: readonly Generation[] };
 
 export interface Room {
-  /** Instances that there may be beyond those that there shall be. */
+  /** How many instances may run beyond the desired number. */
   readonly surge: number;
-  /** How many may be missing of those that there shall be. */
+  /** How many of the desired instances may be unavailable. */
   readonly missing: number;
 }
 
-/** Each is several steps in a history. */
-const MOST_MOVES = 40;
+/** Each move adds several steps to the workflow history. */
+const MAX_MOVES = 40;
 
-/** @throws {InvalidInput} when there is no room to move in, or so little that it would take too many moves */
+/** Orders a roll's starts and stops. @throws {InvalidInput} if the limits allow no progress, or need too many moves */
 export function movesOf(
   service: string,
   count: number,
@@ -24,7 +25,7 @@ export function movesOf(
 ): readonly Move[] {
   const refuse = (expected: string) =>
     new InvalidInput(`the roll of "${service}"`, [{ path: 'strategy.surge', value: surge, expected }]);
-  if (surge + missing === 0) throw refuse('at least 1, where max_unavailable is 0');
+  if (surge + missing === 0) throw refuse('at least 1 if max_unavailable is 0');
   const moves: Move[] = [];
   let [staying, started] = [old, 0];
   for (let left = sumOf(old); started < count || left > 0;) {
@@ -35,15 +36,17 @@ export function movesOf(
     if (going > 0) moves.push({ stop });
     [left, staying] = [left - going, rest];
   }
-  if (moves.length <= MOST_MOVES) return moves;
-  const least = Math.ceil(count / (MOST_MOVES / 2 - 1)) - missing;
-  throw refuse(`at least ${least}: a roll has no more than ${MOST_MOVES} moves`);
+  if (moves.length <= MAX_MOVES) return moves;
+  const least = Math.ceil(count / (MAX_MOVES / 2 - 1)) - missing;
+  throw refuse(`at least ${least}: a roll can have at most ${MAX_MOVES} start and stop steps`);
 }
 
 export const sumOf = (some: readonly Pick<Generation, 'count'>[]): number =>
   some.reduce((sum, { count }) => sum + count, 0);
 
-/** So many of them, the highest numbers of the oldest generation first; and those that stay. */
+/**
+ * Splits off `many` instances, starting with the highest numbers of the oldest generation. Returns them and the rest.
+ */
 function takenFrom(some: readonly Generation[], many: number): [Generation[], Generation[]] {
   const [taken, rest]: [Generation[], Generation[]] = [[], []];
   let open = many;

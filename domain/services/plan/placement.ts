@@ -1,22 +1,22 @@
 /**
- * On which workers a service runs. Decided when it is planned and not when its instances start, so that it can be read
- * beforehand, and so that a service is where its data are.
+ * Chooses the worker nodes of a service. This happens at planning time, so that the plan can show them and a service
+ * stays on the nodes that hold its data.
  */
 import type { Placement } from '../../resources/service-placement.ts';
 import { sha256Hex } from '../../hash.ts';
 import { isSame } from '../../same.ts';
 
-/** A worker as placement sees it. */
+/** The properties of a worker node that placement uses. */
 export interface WorkerNode {
-  /** `worker-1`. A machine that takes the place of another takes its services, too. */
+  /** The name, such as `worker-1`. A replacement with the same name gets the same services. */
   readonly machine: string;
   readonly instanceId: string;
   readonly availabilityZone: string;
-  /** Names that `scheduling_group` may say. */
+  /** The groups that `scheduling_group` can refer to. */
   readonly groups: readonly string[];
 }
 
-/** Group that every worker is in, as every host is in Ansible's. */
+/** The group that contains every worker node, as in Ansible. */
 export const EVERYBODY = 'all';
 
 /** Workers that a service may run on. */
@@ -27,11 +27,11 @@ export const eligibleWorkers = (
   group === EVERYBODY ? workers : workers.filter(({ groups }) => groups.includes(group));
 
 /**
- * Workers in the order in which a service takes them: the first of each availability zone, then the second of each, and
- * so on. Within that a hash of service and machine decides, which no other machine and no other service has a part in
- * (rendezvous hashing): one worker more or less changes one place at most.
+ * Ranks the worker nodes for a service: the first of each availability zone, then the second of each, and so on. The
+ * order within an availability zone comes from a hash of the service and machine names (rendezvous hashing), so adding
+ * or removing a node changes at most one of the service's nodes.
  */
-function inOrder(service: string, workers: readonly WorkerNode[]): readonly WorkerNode[] {
+function rankWorkers(service: string, workers: readonly WorkerNode[]): readonly WorkerNode[] {
   const weighed = workers.map((worker) => ({ worker, weight: sha256Hex(`${service}/${worker.machine}`) }));
   const before = new Map<string, number>();
   return weighed
@@ -45,35 +45,37 @@ function inOrder(service: string, workers: readonly WorkerNode[]): readonly Work
     .map(({ worker }) => worker);
 }
 
-/** @param count instances; where there are fewer workers, several share one */
+/** @param count the number of instances; if there are fewer nodes, several instances share one */
 export const placeService = (
   service: string,
   workers: readonly WorkerNode[],
   { group = EVERYBODY, count }: { readonly group?: string | undefined; readonly count: number },
 ): Placement => ({
   group,
-  nodes: nodesOf(inOrder(service, eligibleWorkers(workers, group)).slice(0, count)),
+  nodes: nodesOf(rankWorkers(service, eligibleWorkers(workers, group)).slice(0, count)),
 });
 
-/** Where a service runs once workers are gone: others step in for these, and nothing else moves. */
+/** The placement after some worker nodes are removed. Others replace them, and nothing else moves. */
 export function placeWithout(
   service: string,
   { group, nodes }: Placement,
   remaining: readonly WorkerNode[],
 ): Placement {
-  const order = inOrder(service, eligibleWorkers(remaining, group));
+  const order = rankWorkers(service, eligibleWorkers(remaining, group));
   const stays = ({ machine, instanceId }: WorkerNode) => nodes[machine] === instanceId;
   const others = order.filter((worker) => !stays(worker));
   const stay = order.filter(stays);
   return { group, nodes: nodesOf([...stay, ...others.slice(0, Object.keys(nodes).length - stay.length)]) };
 }
 
-/** Of each availability zone so many may step in: the first may be cordoned, or have stepped in for others already. */
-const IN_LINE = 3;
+/**
+ * The number of standby nodes per availability zone. The first may be cordoned, or may already replace another node.
+ */
+const STANDBY_NODES = 3;
 
 /**
- * Whether a worker runs a service, or may be the next to do so once one of those that do is gone: nobody who has to leave
- * a node shall wait for what the other lacks.
+ * True if a node runs a service or is one of its standby nodes. Standby nodes can get its credentials and secrets too,
+ * so that an evicted instance can start there.
  */
 export function isForWorker(
   service: string,
@@ -81,20 +83,20 @@ export function isForWorker(
   workers: readonly WorkerNode[],
   instanceId: string,
 ): boolean {
-  const others = inOrder(service, eligibleWorkers(workers, group)).filter(
+  const others = rankWorkers(service, eligibleWorkers(workers, group)).filter(
     (worker) => nodes[worker.machine] !== worker.instanceId,
   );
   const lines = Map.groupBy(others, ({ availabilityZone }) => availabilityZone).values();
-  const next = [...lines].flatMap((line) => line.slice(0, IN_LINE));
+  const next = [...lines].flatMap((line) => line.slice(0, STANDBY_NODES));
   return [...Object.values(nodes), ...next.map((worker) => worker.instanceId)].includes(instanceId);
 }
 
 /**
- * Where a service runs with more or fewer instances, those that stay being where they are.
+ * The placement after scaling, with the existing instances staying on their nodes.
  *
- * @param wanted as it would be placed anew
- * @param added how many instances come
- * @returns `undefined` when one of those that run would have to be elsewhere
+ * @param wanted the placement that a new service would get
+ * @param added the number of new instances
+ * @returns `undefined` if a running instance would have to move
  */
 export function placeMore(placed: Placement, wanted: Placement, added: number): Placement | undefined {
   const gained = Object.keys(wanted.nodes).filter(
@@ -113,6 +115,6 @@ export const nodesText = ({ nodes }: Placement): string =>
     .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))
     .join(', ');
 
-/** What is said beside the nodes of a placement that differs from the one before. */
+/** A suffix that names the current nodes, if the planned placement differs. */
 export const wasAt = (placement: Placement, before: Placement | undefined): string =>
   before === undefined || isSame(placement, before) ? '' : ` (now on ${nodesText(before)})`;

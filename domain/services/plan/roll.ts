@@ -29,15 +29,15 @@ import {
 } from '../kubernetes/shape.ts';
 import { countOfSome, DAY_SECONDS, someInstances } from '../spec/strategy.ts';
 
-/** What is said of a roll when it is started; the rest is as the service's own strategy has it. */
+/** The options given when a roll is started. They override the service's `strategy`. */
 export const rollOptionsSchema = z.strictObject({
   /** Instances started at the same time. */
   batch: someInstances.optional(),
-  /** How long the new instances must stay announced once the old ones have stopped, before the way back is closed. */
+  /** How long the new instances must keep serving after the old ones have stopped, before the commit point. */
   soakSeconds: z.number().int().min(0).max(DAY_SECONDS).optional(),
-  /** After this long without an answer to a wait people are told. */
+  /** Users are notified if a wait takes longer than this. */
   progressSeconds: z.number().int().min(1).default(120),
-  /** After this long the wait has failed, and a person or the default decides. */
+  /** A wait fails after this long. A user, or the default answer, then decides what happens. */
   giveUpSeconds: z.number().int().min(1).default(600),
 });
 export type RollOptions = z.output<typeof rollOptionsSchema>;
@@ -46,24 +46,24 @@ export interface RollRequest {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
-  /** Public names end with it. */
+  /** The domain of public names. */
   readonly domain: string;
-  /** What runs now, in any order; numbers may have gaps. */
+  /** The running generations, in any order. Instance numbers may have gaps. */
   readonly running: readonly Generation[];
-  /** How it is reached now; absent where it never was. */
+  /** The current definition; absent for a new service. */
   readonly definedAs?: ServiceDefinition | undefined;
   /** Workers of the zone. */
   readonly workers: readonly WorkerNode[];
-  /** Where it runs now, as far as that is known. */
+  /** The current placement, if it is known. */
   readonly placedAt?: Placement | undefined;
   readonly options: RollOptions;
-  /** Of the zone. */
+  /** The zone's rules for container images. */
   readonly images?: ImageRules | undefined;
-  /** Of the zone. */
+  /** The additional host paths that the zone allows. */
   readonly hostVolumes?: readonly string[] | undefined;
-  /** Of the zone; services with credentials need it. */
+  /** True if the zone has a services CA, which services with credentials need. */
   readonly hasServicesAuthority?: boolean | undefined;
-  /** Whether the zone has a Prometheus of its own; gates that name none need it. */
+  /** True if the zone has its own Prometheus, which metric gates use by default. */
   readonly isMonitored?: boolean | undefined;
 }
 
@@ -73,14 +73,14 @@ export interface RollPlan extends RolloutSettings {
   readonly service: string;
   readonly spec: ServiceSpec;
   readonly shape: ServiceShape;
-  /** What is stopped; none at a first start. */
+  /** The generations to stop; empty for a new service. */
   readonly old: readonly Generation[];
   readonly next: Generation;
   readonly placement: Placement;
   readonly placedAt?: Placement;
-  /** The StatefulSet of the new generation, as Kubernetes is given it. */
+  /** The StatefulSet of the new generation, as it is sent to Kubernetes. */
   readonly object: ReturnType<typeof statefulSet>;
-  /** Announced instances that evictions must leave, while both generations run, and then. */
+  /** How many instances must keep serving during evictions: while both generations run, and afterwards. */
   readonly budget: { readonly during: number; readonly after: number };
   readonly definition: ServiceDefinition;
   readonly definedAs?: ServiceDefinition;
@@ -89,20 +89,20 @@ export interface RollPlan extends RolloutSettings {
   readonly hash: string;
 }
 
-/** Instances that a service shall have. */
+/** The desired number of instances. */
 export const countOf = (
   { num_instances: wanted, scheduling_group: group }: ServiceSpec,
   workers: readonly WorkerNode[],
 ): number => (wanted === 'all' ? eligibleWorkers(workers, group).length : wanted);
 
-/** Where a service shall run. */
+/** The desired placement. */
 export const placementOf = (service: string, spec: ServiceSpec, workers: readonly WorkerNode[]): Placement =>
   placeService(service, workers, { group: spec.scheduling_group, count: countOf(spec, workers) });
 
 /**
- * Plans to replace what runs of a service: n new instances, numbered on from the highest that there is.
+ * Plans to replace all instances of a service. The new ones are numbered from the highest number in use.
  *
- * @throws {InvalidInput} when nothing would run, or nowhere
+ * @throws {InvalidInput} if the service cannot run in this zone
  */
 export function planRoll(request: RollRequest): RollPlan {
   const { zone, service, spec, running, workers, options, definedAs, placedAt } = request;
@@ -121,7 +121,7 @@ export function planRoll(request: RollRequest): RollPlan {
     count,
   };
   const after = budgetOf(spec, count);
-  const had = old.reduce((sum, one) => sum + one.count, 0);
+  const oldCount = old.reduce((sum, one) => sum + one.count, 0);
   const plan = {
     zone,
     service,
@@ -132,7 +132,7 @@ export function planRoll(request: RollRequest): RollPlan {
     placement,
     ...(placedAt === undefined ? {} : { placedAt }),
     object: statefulSet({ service, ...next, shape }),
-    budget: { during: old.length === 0 ? after : Math.min(after, had), after },
+    budget: { during: old.length === 0 ? after : Math.min(after, oldCount), after },
     definition: definitionIn(service, spec, request.domain),
     ...(definedAs === undefined ? {} : { definedAs }),
     drainSeconds: spec.drain_seconds,
@@ -142,41 +142,41 @@ export function planRoll(request: RollRequest): RollPlan {
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
 
-/** The highest number in use; 0 where there is none. */
+/** The highest instance number in use, or 0. */
 export const highest = (running: readonly Pick<Generation, 'first' | 'count'>[]): number =>
   Math.max(0, ...running.map(({ first, count }) => first + count - 1));
 
-/** Announced instances that evictions must leave. */
+/** The disruption budget: how many instances must keep serving during evictions. */
 export const budgetOf = ({ min_available: wanted }: ServiceSpec, count: number): number =>
   countOfSome(wanted ?? count, count);
 
-/** A service is known by its own name in any case; others are host names. */
+/** The definition with full host names. The service's own name is left out, because it is always routed. */
 export function definitionIn(service: string, spec: ServiceSpec, domain: string): ServiceDefinition {
   const definition = definitionOf(spec, shapeOf(spec));
   const others = definition.publicNames.filter((name) => name !== service);
   return { ...definition, publicNames: others.map((name) => `${name}.${domain}`) };
 }
 
-/** @throws {InvalidInput} when nothing would run, or nowhere, or what the zone does not run */
+/** @throws {InvalidInput} if the service has no node to run on, or uses something that the zone does not allow */
 export function mustRunSomewhere(request: RollRequest): void {
   const { zone, service, spec, workers, images } = request;
   const { hasServicesAuthority = false, isMonitored = false } = request;
-  mustBeAllowed(service, spec, images);
-  mustMountAllowedPaths(service, spec, request.hostVolumes);
+  assertAllowedImages(service, spec, images);
+  assertAllowedMounts(service, spec, request.hostVolumes);
   if (!hasServicesAuthority) mustNeedNone(zone, service, spec);
   mustHaveVersions(service, spec);
   if (!isMonitored) mustBeMeasured(service, spec.strategy);
-  mustHaveWorkers(service, spec, workers, countOf(spec, workers));
+  assertEnoughWorkers(service, spec, workers, countOf(spec, workers));
 }
 
-/** What a service would be rolled from and to. */
+/** Formats a roll's plan for approval. */
 export function rollText(plan: RollPlan): string {
   const { service, spec, shape, old, next, placement, placedAt } = plan;
   const { budget, definition, drainSeconds, soakSeconds } = plan;
   const names = [service, ...definition.publicNames].join(', ');
   const reached =
     definition.scheme !== 'tcp'
-      ? `${definition.scheme.toUpperCase()} by name (${names})${definition.signIn ? ' for who is signed in' : ''}, port ${definition.port} of instances`
+      ? `${definition.scheme.toUpperCase()} by name (${names})${definition.signIn ? ' for signed-in users' : ''}, port ${definition.port} of instances`
       : definition.hostPort === undefined
         ? 'not published'
         : `TCP port ${definition.hostPort}`;
@@ -188,47 +188,45 @@ export function rollText(plan: RollPlan): string {
       : `  images     ${spec.containers.map(({ image }) => image).join(', ')}`,
     `  nodes      ${nodesText(placement)}${wasAt(placement, placedAt)}`,
     `  reached    ${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all workers`}`,
-    ...spec.service_credentials.map((one) => `  keys       ${credentialText(one)}, on each node its own`),
+    ...spec.service_credentials.map((one) => `  keys       ${credentialText(one)}, generated on each node`),
     ...secretLines(spec).map((line) => `  ${line}`),
     ...rolloutSettingsText(plan).map((line) => `  ${line}`),
-    `  evictions  leave ${budget.after} announced${budget.after < next.count ? '' : ': draining a node will ask; min_available lets some go'}`,
+    `  evictions  must leave ${budget.after} serving${budget.after < next.count ? '' : ': draining a node will ask first; lower min_available to allow evictions'}`,
     `  drain      ${drainSeconds} s, soak ${soakSeconds} s`,
   ].join('\n');
 }
 
-/** @throws {InvalidInput} where nobody may run a service, or too few, since no two instances may share a node */
-function mustHaveWorkers(
+/** @throws {InvalidInput} if the service has no eligible worker node, or too few for `one_per_node` */
+function assertEnoughWorkers(
   service: string,
   { scheduling_group: group, num_instances: value, one_per_node: isAlone }: ServiceSpec,
   workers: readonly WorkerNode[],
   count: number,
 ): void {
-  const most = eligibleWorkers(workers, group).length;
-  const path = `${service}.${most === 0 && group !== undefined ? 'scheduling_group' : 'num_instances'}`;
+  const eligible = eligibleWorkers(workers, group).length;
+  const path = `${service}.${eligible === 0 && group !== undefined ? 'scheduling_group' : 'num_instances'}`;
   const refuse = (given: unknown, expected: string): never => {
     throw new InvalidInput(`service "${service}"`, [{ path, value: given, expected }]);
   };
-  if (most > 0 && isAlone && count > most)
-    refuse(value, `at most ${most}, the workers that it may run on: it has one_per_node`);
-  if (most > 0) return;
+  if (eligible > 0 && isAlone && count > eligible)
+    refuse(value, `at most ${eligible}, the number of eligible worker nodes, because one_per_node is set`);
+  if (eligible > 0) return;
   if (group === undefined) refuse(value, 'a zone with workers');
   const groups = [...new Set(workers.flatMap((worker) => worker.groups))].toSorted();
   const known = groups.length > 0 ? `one of ${groups.join(', ')}` : '"workers[].groups" of the zone file';
   refuse(group, `a group that has workers: ${known}`);
 }
 
-// Which paths of a worker node containers may mount.
-
-/** Readable in every zone: programs, libraries, and the folders that exist for services. */
+/** Host paths that containers can read in every zone: programs, libraries, and the folders meant for services. */
 const READABLE = ['/srv', '/mnt', '/usr/bin', '/usr/lib', '/usr/lib64', '/usr/local', '/usr/share'];
-/** Writable in every zone. Root runs or reads what is anywhere else. */
+/** Host paths that containers can write in every zone. Root executes or reads the files everywhere else. */
 const WRITABLE = ['/srv', '/mnt'];
 
 /**
- * @param hostVolumes further folders that the zone's file opens, for reading and writing
+ * @param hostVolumes additional folders that the zone file allows for reading and writing
  * @throws {InvalidInput} naming each volume that the zone does not allow, and the setting that would
  */
-function mustMountAllowedPaths(
+function assertAllowedMounts(
   service: string,
   { containers }: ServiceSpec,
   hostVolumes: readonly string[] = [],
@@ -245,15 +243,19 @@ function mustMountAllowedPaths(
   if (issues.length > 0) throw new InvalidInput(`service "${service}"`, issues);
 }
 
-/** @throws {InvalidInput} naming each image that the zone does not run */
-function mustBeAllowed(service: string, { containers }: ServiceSpec, rules: ImageRules | undefined): void {
+/** @throws {InvalidInput} naming each image that the zone does not allow */
+function assertAllowedImages(
+  service: string,
+  { containers }: ServiceSpec,
+  rules: ImageRules | undefined,
+): void {
   const { from, digests = false } = rules ?? {};
   const issues = containers.flatMap(({ image }, at) => {
     const expected = [
       ...(from === undefined || from.some((start) => image.startsWith(start))
         ? []
-        : [`one from ${from.join(', ')}`]),
-      ...(digests && !image.includes('@') ? ['one with its digest: "…@sha256:…"'] : []),
+        : [`an image from ${from.join(', ')}`]),
+      ...(digests && !image.includes('@') ? ['an image with its digest: "…@sha256:…"'] : []),
     ];
     const path = `${service}.containers[${at}].image`;
     return expected.length === 0 ? [] : [{ path, value: image, expected: expected.join(', ') }];

@@ -1,4 +1,7 @@
-/** How a roll goes about it: by the strategy of its service, unless whoever starts it says otherwise. */
+/**
+ * How a roll proceeds: its batches, canary, surge steps and soak time, from the service's strategy and the roll's
+ * options.
+ */
 import { InvalidInput } from '../../errors.ts';
 import {
   boundText,
@@ -12,20 +15,20 @@ import type { Generation } from '../state/record.ts';
 import { batchesOf } from './batches.ts';
 import { movesOf, sumOf, type Move, type Room } from './moves.ts';
 
-/** What nobody asked for is absent. */
+/** Settings that were not requested are absent. */
 export interface RolloutSettings {
-  /** How many instances of the new generation there are after each batch; the last is all of them. */
+  /** The cumulative number of new instances after each batch. The last entry is the total. */
   readonly batches: readonly number[];
-  /** New ones that serve beside the old for so long, or until somebody agrees, before the others follow. */
+  /** New instances that serve alongside the old ones first, for `pauseSeconds` or until a user approves. */
   readonly canary?: { readonly count: number; readonly pauseSeconds?: number };
   readonly gate?: Gate;
-  /** Where not all of both may run, or some may be missing: what happens one after the other. */
+  /** The order of starts and stops, if `surge` or `max_unavailable` is set. */
   readonly moves?: readonly Move[];
-  /** Announced instances without which none is withdrawn. */
+  /** An old instance is deregistered only if at least this many instances keep serving. */
   readonly least: number;
-  /** How long the new ones must hold out alone before the way back is closed. */
+  /** How long the new instances must stay healthy after the old ones have stopped, before the commit point. */
   readonly soakSeconds: number;
-  /** What becomes of a failed step without asking. */
+  /** Roll back after a failed step, without asking. */
   readonly onFailure?: 'roll-back';
 }
 
@@ -38,14 +41,14 @@ export const defaultSoakSeconds = (strategy: ServiceStrategy | undefined): numbe
 export interface RolloutOverrides {
   readonly service: string;
   readonly strategy: ServiceStrategy | undefined;
-  /** What was said when it was started. */
+  /** The options given when the roll was started. */
   readonly options: {
     readonly batch?: SomeInstances | undefined;
     readonly soakSeconds?: number | undefined;
   };
-  /** Instances that there shall be. */
+  /** The desired number of instances. */
   readonly count: number;
-  /** What runs; nobody serves beside the first ones of a service. */
+  /** The running generations. A new service has none, and therefore no canary. */
   readonly old: readonly Generation[];
 }
 
@@ -57,9 +60,9 @@ export function rolloutSettingsOf({
   count,
   old,
 }: RolloutOverrides): RolloutSettings {
-  mustHaveUsableAddress(service, strategy.gate);
+  assertUsableGateAddress(service, strategy.gate);
   const canary = old.length === 0 ? undefined : canaryOf(strategy, count);
-  const room = roomOf(strategy, count);
+  const room = surgeLimitsOf(strategy, count);
   const isTight = old.length > 0 && (strategy.surge !== undefined || room.missing > 0);
   return {
     batches: batchesOf(service, count, options.batch ?? strategy.batch, canary?.count),
@@ -72,24 +75,32 @@ export function rolloutSettingsOf({
   };
 }
 
-/** As a Deployment resolves `maxSurge` and `maxUnavailable`: if rounding leaves both at zero, one instance may be missing. */
-function roomOf({ surge = '100%', max_unavailable: wanted = 0 }: ServiceStrategy, count: number): Room {
+/**
+ * As a Deployment resolves `maxSurge` and `maxUnavailable`: if rounding leaves both at zero, one instance may be
+ * missing.
+ */
+function surgeLimitsOf(
+  { surge = '100%', max_unavailable: wanted = 0 }: ServiceStrategy,
+  count: number,
+): Room {
   const room = { surge: countOfSome(surge, count), missing: countOfSome(wanted, count, Math.floor) };
   const isRoundedAway = room.surge + room.missing === 0 && countOfSome(wanted, count) > 0;
   return isRoundedAway ? { surge: 0, missing: 1 } : room;
 }
 
-/** @throws {InvalidInput} for a gate that asks the zone's own Prometheus, where none sees all requests */
+/** For a zone without its own Prometheus. @throws {InvalidInput} if the metric gate names no other server */
 export function mustBeMeasured(service: string, { gate }: ServiceStrategy = {}): void {
   if (gate === undefined || gate.prometheus !== undefined) return;
   const expected =
-    'the address of a Prometheus server that sees all requests: the zone has one of its own with "monitoring" and a single border';
+    'the URL of a Prometheus server that sees all requests; a zone has its own only with "monitoring" and a single border';
   const path = `${service}.strategy.gate.prometheus`;
   throw new InvalidInput(`service "${service}"`, [{ path, value: undefined, expected }]);
 }
 
-/** Files are checked when they are read. This is for a recorded service, and for a workflow that is started directly. */
-function mustHaveUsableAddress(service: string, gate: Gate | undefined): void {
+/**
+ * Files are checked when they are read. This is for a recorded service, and for a workflow that is started directly.
+ */
+function assertUsableGateAddress(service: string, gate: Gate | undefined): void {
   const expected = gateAddressProblem(gate);
   if (expected === undefined) return;
   const path = `${service}.strategy.gate.prometheus`;
@@ -102,7 +113,7 @@ const canaryOf = ({ canary }: ServiceStrategy, count: number): RolloutSettings['
     ...(canary.pause_seconds === undefined ? {} : { pauseSeconds: canary.pause_seconds }),
   };
 
-/** As a person reads it before approving it: a line each. */
+/** Formats the settings as plan lines. */
 export function rolloutSettingsText({
   batches,
   moves = [],
@@ -110,14 +121,16 @@ export function rolloutSettingsText({
   gate,
   onFailure,
 }: RolloutSettings): string[] {
-  const pause = canary?.pauseSeconds === undefined ? 'until somebody agrees' : `for ${canary.pauseSeconds} s`;
-  const room = moves.map((move) => ('start' in move ? `${move.start} new` : `${sumOf(move.stop)} old go`));
+  const pause = canary?.pauseSeconds === undefined ? 'until a user approves' : `for ${canary.pauseSeconds} s`;
+  const room = moves.map((move) =>
+    'start' in move ? `scale new to ${move.start}` : `stop ${sumOf(move.stop)} old`,
+  );
   return [
     `batches    ${batches.map((to, at) => to - (batches[at - 1] ?? 0)).join(' + ')} of ${batches.at(-1)}`,
-    ...(room.length > 0 ? [`room       ${room.join(', ')}`] : []),
+    ...(room.length > 0 ? [`order      ${room.join(', ')}`] : []),
     ...(canary ? [`canary     ${canary.count} beside the old ones, ${pause}`] : []),
     ...(gate ? [`gate       ${gate.query} ${boundText(gate)}`] : []),
     ...(gate?.auth ? [`           at ${gate.prometheus}, with secret ${gate.auth.secret}`] : []),
-    ...(onFailure ? ['failure    is taken back without asking'] : []),
+    ...(onFailure ? ['failure    rolls back without asking'] : []),
   ];
 }

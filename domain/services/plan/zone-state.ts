@@ -9,33 +9,33 @@ import { emptyRecord, type RecordedService, type ServicesRecord } from '../state
 import { isSame } from '../../same.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
-/** What a plan about services needs to know of their zone. */
+/** The state of a zone that service plans are computed from. */
 export interface ZoneState {
   readonly zone: string;
   readonly environment: string;
   readonly domain: string;
-  /** Domain of users, where the zone serves public names by HTTPS. */
+  /** The domain of public names; set only if the zone has HTTPS. */
   readonly publicDomain?: string | undefined;
-  /** Whether people can sign in there. */
+  /** True if the zone has an OpenID provider for sign-in. */
   readonly hasSignIn?: boolean;
   readonly zoneCreatedAt: string;
   readonly workers: readonly WorkerNode[];
-  /** TCP ports of the borders that are open to everybody. */
+  /** The TCP ports of borders that are open to the internet. */
   readonly publicPorts: readonly number[];
-  /** Which images it runs. */
+  /** The container images that the zone allows. */
   readonly images?: ImageRules;
-  /** Folders that its services may mount beyond the usual ones. */
+  /** Host paths that services may mount in addition to the standard ones. */
   readonly hostVolumes?: readonly string[];
-  /** Whether it has the authority that signs for services: earlier versions made zones without. */
+  /** True if the zone has a services CA. Zones of earlier releases lack it. */
   readonly hasServicesAuthority?: boolean;
-  /** Whether it has a Prometheus of its own that sees all requests: each border has one, which asks its own router. */
+  /** True if one Prometheus sees all requests. Each border's Prometheus scrapes only its own router. */
   readonly isMonitored?: boolean;
   readonly recorded: Readonly<Record<string, RecordedService>>;
-  /** When that was written. */
+  /** When `recorded` was last written. */
   readonly recordedAt?: string;
 }
 
-/** @param record as it lies in the zone store; that of an earlier zone of the same name counts for nothing */
+/** @param record the stored services record. It is ignored if it belongs to an earlier zone with the same name. */
 export function zoneStateOf(manifest: ZoneManifest, record: ServicesRecord | undefined): ZoneState {
   const { zone, environment, domain, createdAt, made, spec } = manifest;
   const { services: recorded, updatedAt: recordedAt } = currentRecord(manifest, record);
@@ -57,11 +57,11 @@ export function zoneStateOf(manifest: ZoneManifest, record: ServicesRecord | und
   };
 }
 
-/** The services of a zone as they were applied last. */
+/** The specifications of a zone's services, as last applied. */
 export const specsOf = ({ recorded }: Pick<ZoneState, 'recorded'>): ServicesSpec =>
   Object.fromEntries(Object.entries(recorded).map(([service, { spec }]) => [service, spec]));
 
-/** Services some of whose workers are gone, each with those that step in, as the cordons of the former had it. */
+/** The services that lost a worker node, with the replacement nodes that were chosen when it was cordoned. */
 export const movedServices = ({ workers, recorded }: ZoneState): ZoneState['recorded'] =>
   Object.fromEntries(
     Object.entries(recorded).flatMap(([service, { placement, ...one }]) => {
@@ -70,7 +70,7 @@ export const movedServices = ({ workers, recorded }: ZoneState): ZoneState['reco
     }),
   );
 
-/** Nodes take work once they are admitted. */
+/** A node counts as a worker node once it is admitted. */
 function workerOf({ kind, step, plan, ref }: ManifestEntry): WorkerNode[] {
   if (kind !== 'node-admission' || ref === undefined) return [];
   const { instanceId, labels } = plan as PlanOf<'node-admission'>;

@@ -3,11 +3,11 @@ import { text, wholeNumber } from '../../zone/spec/fields.ts';
 import { hostPath, isPath } from '../../zone/spec/host-paths.ts';
 import { cpuQuantity, memoryQuantity } from './quantities.ts';
 
-/** Parts of a service in `services.yml`, each with the attributes and defaults that its documentation gives it. */
+/** Schemas of a service's containers, endpoints and health check in `services.yml`. */
 
 const port = wholeNumber(1, 65_535);
 
-// RFC 1123 labels: names of services are parts of host names, of pods' names and of keys in etcd.
+// RFC 1123 labels, because service names appear in host names, pod names and etcd keys.
 export const NAME = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
 const NAME_EXPECTED = 'lower-case letters, digits and dashes, beginning with a letter, at most 40';
 export const serviceName = text(NAME, NAME_EXPECTED);
@@ -20,53 +20,57 @@ export const imageName = text(
   'the name of a container image, e.g. "registry.example.com/web:2" (lower case, tag after ":")',
 );
 
-/** Path in the container, and whether it may write there: `/data`, `/data:ro` or `/data:rw`. */
+/** Parses a mount target: `/data`, `/data:ro` or `/data:rw`. */
 export function mountOf(target: string): { readonly mountPath: string; readonly readOnly: boolean } {
   return { mountPath: target.replace(/:r[ow]$/, ''), readOnly: !target.endsWith(':rw') };
 }
 
 const targetPath = z.string().refine((target) => isPath(mountOf(target).mountPath), {
-  error: 'an absolute path in the container, e.g. "/data", or "/data:rw" to write there',
+  error: 'an absolute path in the container, e.g. "/data", or "/data:rw" to make it writable',
 });
 const volumes = z.record(hostPath, targetPath);
 
-/** Set in every container; see `objects.ts`. */
+/** The prefix of the variables that zonewright sets in every container; see `objects.ts`. */
 export const OWN_VARIABLES = 'ZONEWRIGHT_';
 
 const variable = z
   .string()
   .regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'the name of a variable: letters, digits and "_"')
   .refine((name) => !name.startsWith(OWN_VARIABLES), {
-    error: `another name: ${OWN_VARIABLES}… say which instance it is`,
+    error: `another name: the prefix ${OWN_VARIABLES} is reserved`,
   });
-/** A fraction or a word of YAML's own might be another text than was written. */
+/** Fractions and booleans are refused, because converting them back to text may not give what the user wrote. */
 const variableValue = z.union([z.string(), z.int().transform(String)], {
-  error: 'text, in quotes where it could be something else',
+  error: 'text, in quotes if YAML could read it as another type',
 });
 
 const resources = z.strictObject({
-  cpu: cpuQuantity
-    .optional()
-    .meta({ description: 'Processors that are kept free for it; it may use more while others do not.' }),
-  memory: memoryQuantity
-    .optional()
-    .meta({ description: 'Memory that is kept free for it, and the most that it may use.' }),
+  cpu: cpuQuantity.optional().meta({
+    description:
+      'The CPU request, in cores or as a Kubernetes quantity: 0.5 or "500m". It is not a limit. Default: no request.',
+  }),
+  memory: memoryQuantity.optional().meta({
+    description:
+      'The memory request and limit, as a Kubernetes quantity such as "256Mi". A plain number is bytes. Default: no request or limit.',
+  }),
 });
 
-/** The user nobody, who owns no file. */
+/** The uid of the Unix user `nobody`, which owns no files. */
 export const NOBODY = 65_534;
 
 export const container = z.strictObject({
   name: text(
     /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/,
     'lower-case letters, digits and dashes, at most 63, e.g. "app"',
-  ).meta({ description: 'Name of the container; containers of different services may have the same.' }),
-  image: imageName.meta({ description: 'Which image to run.' }),
-  port: port
-    .optional()
-    .meta({ description: 'Port that the container listens on, at the address of its pod.' }),
+  ).meta({ description: 'The name of the container, unique within the service.' }),
+  image: imageName.meta({ description: 'The container image, as "docker pull" takes it.' }),
+  port: port.optional().meta({
+    description:
+      "The TCP port on which the container listens, at its pod's address. At least one container must have one.",
+  }),
   host_port: port.optional().meta({
-    description: 'Port of the addresses of all workers that leads to it. Only of the port that is routed.',
+    description:
+      'A TCP port to open on every worker node and forward to the service. Only the container with the routed port can have one. Default: none.',
   }),
   docker_options: z
     .union([z.string(), z.array(z.string())])
@@ -78,56 +82,85 @@ export const container = z.strictObject({
   args: z
     .union([z.array(z.string()), z.string()])
     .optional()
-    .meta({ description: 'Arguments of the entry point: a list, or words as a shell would part them.' }),
+    .meta({
+      description:
+        "Arguments for the image's entry point: a list, or one line that is split by the quoting rules of sh. Nothing is expanded. Default: the image's own.",
+    }),
   environment: z.record(variable, variableValue).optional().meta({
     description:
-      'Variables of its environment. Nothing secret: whoever may read plans, histories or pods reads them.',
+      'Environment variables, passed literally. Plans, workflow histories and pods show them, so use "secrets" for secret values. The prefix ZONEWRIGHT_ is reserved. Default: none.',
   }),
-  resources: resources.optional(),
-  user: wholeNumber(1, 2_147_483_647)
-    .default(NOBODY)
-    .meta({ description: 'Number of the user that it runs as: never root; nobody without it.' }),
+  resources: resources
+    .optional()
+    .meta({ description: 'CPU and memory to reserve for the container. Default: none.' }),
+  user: wholeNumber(1, 2_147_483_647).default(NOBODY).meta({
+    description:
+      'The uid and gid that the container runs as. Root is not allowed. Default: 65534 (the user "nobody").',
+  }),
   volumes: volumes.default({}).meta({
     description:
-      'Paths of the machine, each with the path where the container sees it: read only, unless ":rw" stands behind that.',
+      'Host paths to mount, each mapped to its path in the container. A mount is read-only unless that path ends with ":rw". Allowed are /srv, /mnt, the program folders under /usr (read-only), and "hostVolumes" of the zone file. Default: none.',
   }),
 });
 
 const discovery = z.enum(['static', 'dynamic']);
 
 export const monitoringEndpoint = z.strictObject({
-  /** Name of the service without it. */
-  job_name: z.string().min(1).optional(),
-  type: discovery.optional(),
-  port,
-  scheme: z.enum(['http', 'https']).default('https'),
+  job_name: z
+    .string()
+    .min(1)
+    .optional()
+    .meta({ description: "The Prometheus job label. Default: the service's name." }),
+  type: discovery.optional().meta({
+    description:
+      '"static" scrapes every instance that should exist, so a missing one shows as down. "dynamic" scrapes only those that are serving. Default: static.',
+  }),
+  port: port.meta({ description: 'The port on which each instance serves metrics.' }),
+  scheme: z
+    .enum(['http', 'https'])
+    .default('https')
+    .meta({ description: 'The protocol for scraping. Default: https.' }),
 });
 
 export const publicEndpoint = z.strictObject({
-  name: serviceName.meta({ description: 'Public name: <name>.<domain of the zone>.' }),
-  type: discovery.optional(),
-  port: port.meta({ description: 'Port where the service is running.' }),
+  name: serviceName.meta({
+    description:
+      'The service is published as <name>.<domain>, where the domain is "https.domain" of the zone file, or else the zone\'s own.',
+  }),
+  type: discovery
+    .optional()
+    .meta({ description: 'Has no effect: routers always send traffic to the instances that are serving.' }),
+  port: port.meta({
+    description: 'The container port to route to. With scheme "tcp", borders listen on the same port.',
+  }),
   scheme: z.enum(['http', 'https', 'tcp'], { error: '"http", "https" or "tcp"' }).optional().meta({
     description:
-      'How the router speaks to the service: https where it is left out, which is published only in zones with HTTPS.',
+      'The protocol from the router to the service. An "https" endpoint needs a server certificate in "service_credentials", and is published only in zones with HTTPS. Default: https.',
   }),
   enable_sso_proxy: z.boolean().optional().meta({
     description:
-      'Only people who are signed in reach it, by "signIn" of the zone file; everybody without it.',
+      'Admit only users who have signed in with the provider in "signIn" of the zone file. Default: false.',
   }),
 });
 
 export const health = z.strictObject({
-  type: z
-    .enum(['http', 'tcp'])
+  type: z.enum(['http', 'tcp']).optional().meta({
+    description:
+      '"http" sends a GET request; "tcp" opens a connection. Default: http if "path" is set, otherwise tcp.',
+  }),
+  path: text(/^\/[^\s#]*$/, 'a path, e.g. "/healthz"')
     .optional()
-    .meta({ description: 'http where a path is given, else tcp: whether the port accepts a connection.' }),
-  path: text(/^\/[^\s#]*$/, 'a path, e.g. "/healthz"').optional(),
-  port: port.optional().meta({ description: 'The port that is served, without it.' }),
-  interval_seconds: wholeNumber(1, 300).default(2),
-  timeout_seconds: wholeNumber(1, 60).default(2),
-  /** Failures in a row after which an instance is no longer routed. */
-  failures: wholeNumber(1, 20).default(3),
+    .meta({ description: 'The path of an HTTP check. Default: "/".' }),
+  port: port.optional().meta({ description: 'The container port to check. Default: the routed port.' }),
+  interval_seconds: wholeNumber(1, 300)
+    .default(2)
+    .meta({ description: 'Seconds between checks. Default: 2.' }),
+  timeout_seconds: wholeNumber(1, 60)
+    .default(2)
+    .meta({ description: 'Seconds after which a check fails. Default: 2.' }),
+  failures: wholeNumber(1, 20).default(3).meta({
+    description: 'Consecutive failed checks after which an instance gets no more traffic. Default: 3.',
+  }),
 });
 
 export type Container = z.output<typeof container>;

@@ -1,4 +1,7 @@
-/** The zone's own services in the form of `services.yml`: units of its machines, placed by role. They come with the image. */
+/**
+ * Describes the zone's own systemd units in the format of `services.yml`. They come with the image and are placed by
+ * role.
+ */
 import { AGENTS } from '../../agents.ts';
 import { agentsOf, unitName, type Agent } from '../../machines/agent.ts';
 import { LOCAL_METRICS, MONITORED_PORTS } from '../../machines/monitoring.ts';
@@ -12,25 +15,25 @@ import type { ServicesSpecInput } from './spec.ts';
 export interface CoreService {
   readonly service: string;
   readonly description: string;
-  /** What `node logs --unit` takes. */
+  /** The unit name, as `node logs --unit` takes it. */
   readonly unit: string;
   readonly spec: ServicesSpecInput[string];
 }
 
-/** What Kubernetes and etcd bring, beside the agents. */
+/** The units of Kubernetes and etcd, which run besides the agents. */
 const SERVERS: Readonly<Record<string, readonly [role: MachineRole, description: string]>> = {
-  etcd: ['director', 'What Kubernetes keeps'],
-  'etcd-discovery': ['director', 'Who serves what; locks and elections of services'],
+  etcd: ['director', 'Stores the state of Kubernetes'],
+  'etcd-discovery': ['director', 'Stores service discovery, and the locks and elections of services'],
   'kube-apiserver': ['director', 'API server'],
   'kube-controller-manager': ['director', 'Controllers'],
   'kube-scheduler': ['director', 'Scheduler'],
   kubelet: ['worker', 'Runs the pods of its node'],
-  'kube-proxy': ['worker', "Leads the addresses of Kubernetes' services to pods"],
+  'kube-proxy': ['worker', 'Routes Kubernetes Service addresses to pods'],
 };
 
 const portOf = (address: string): number => Number(address.split(':')[1]);
 
-/** Where the zone's Prometheus asks, and as which job; a test holds its file to this. */
+/** The job and port that the zone's Prometheus scrapes for each unit. A test compares this with its configuration. */
 const METRICS: Readonly<Record<string, readonly [job: string, port: number, scheme?: 'https']>> = {
   etcd: ['etcd', MONITORED_PORTS.etcd],
   'etcd-discovery': ['discovery', MONITORED_PORTS.discovery],
@@ -44,7 +47,7 @@ const METRICS: Readonly<Record<string, readonly [job: string, port: number, sche
   'zonewright-alertmanager': ['prometheus', 9093],
 };
 
-/** What runs on the machines of a zone, by the same table and settings by which their join starts it. */
+/** The units that run on a zone's machines, from the same table and settings that the join agent uses. */
 export function coreServices(spec: ZoneSpec, facts: ZoneFacts): CoreService[] {
   const layout = layOut(spec, facts);
   const running = ROLES.flatMap((role) => [
@@ -70,7 +73,7 @@ export function coreServices(spec: ZoneSpec, facts: ZoneFacts): CoreService[] {
         ],
       }),
     };
-    // A service has one group.
+    // A service has only one scheduling group, so a unit that runs on two roles is listed twice.
     return [{ service: roles === 2 ? `${name}-${role}` : name, description, unit, spec: service }];
   });
 }

@@ -1,4 +1,4 @@
-/** Credentials of services: by which a service knows others and is known to them, on each node that it runs on. */
+/** Service credentials: the certificates with which services authenticate each other, issued per service and node. */
 import { z } from 'zod';
 import { serviceUser } from '../../discovery/access.ts';
 import { SERVICE_NAME } from '../../discovery/keys.ts';
@@ -11,7 +11,7 @@ import { UNIT_USER } from '../kubernetes/unit.ts';
 
 const keyUsage = z.enum(['client', 'server', 'both']);
 
-/** A name below the zone's, as files may ask for: `api`, `*.api`. Earlier versions recorded any text, and made nothing of it. */
+/** A valid `extra_san`, such as `api` or `*.api`. Earlier releases stored any text there and ignored it. */
 export const EXTRA_NAME =
   /^(?=.{1,200}$)(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
@@ -19,56 +19,75 @@ export const credential = z.strictObject({
   name: text(
     /^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/,
     'a name for this pair, usually that of the service',
-  ).meta({ description: 'Containers find them in /etc/credentials/x509/<name>.' }),
-  enable_client: z.boolean().default(true),
-  client_cert_mode: keyUsage.default('client'),
-  enable_server: z.boolean().default(true),
-  server_cert_mode: keyUsage.default('server'),
+  ).meta({
+    description:
+      "The folder name: containers find the files in /etc/credentials/x509/<name>. Usually the service's name.",
+  }),
+  enable_client: z
+    .boolean()
+    .default(true)
+    .meta({ description: 'Issue a certificate and key in <name>/client. Default: true.' }),
+  client_cert_mode: keyUsage
+    .default('client')
+    .meta({ description: 'The extended key usage of the certificate in <name>/client. Default: client.' }),
+  enable_server: z
+    .boolean()
+    .default(true)
+    .meta({ description: 'Issue a certificate and key in <name>/server. Default: true.' }),
+  server_cert_mode: keyUsage
+    .default('server')
+    .meta({ description: 'The extended key usage of the certificate in <name>/server. Default: server.' }),
   extra_san: z
     .array(z.string().min(1).meta({ pattern: EXTRA_NAME.source }))
     .default([])
-    .meta({ description: 'Further names that the server is called by; "zone.local" is added to each.' }),
+    .meta({
+      description:
+        'Additional DNS names for the server certificate. ".zone.local" is appended to each. Default: none.',
+    }),
   coordination: z.literal(true).optional().meta({
-    description: "Instead of these: a client of the zone's etcd, for locks, elections and small data.",
+    description:
+      "Issue a client certificate for the zone's discovery etcd instead, for locks, elections and small data below /coordination/<service>/. Default: false.",
   }),
 });
 export type Credential = z.output<typeof credential>;
 
-/** Where a machine keeps those of its services. */
+/** The directory of service credentials on a node. */
 export const CREDENTIALS = '/var/lib/zonewright/credentials';
-/** Where containers see them. */
+/** Their mount point in containers. */
 export const CREDENTIALS_TARGET = '/etc/credentials';
 
 const digestOf = (credentials: readonly Credential[]): string =>
   sha256Hex(canonicalJson(credentials)).slice(0, 12);
 
-/** Of a service on its machine. Instances of another version may have others, and so another folder. */
+/**
+ * A service's directory on a node. Its name includes a digest, because another version may declare other credentials.
+ */
 export const credentialsFolder = (service: string, credentials: readonly Credential[]): string =>
   `${CREDENTIALS}/${service}/${digestOf(credentials)}`;
 
-/** What the containers of one user see: keys are read by their owner only. */
+/** Each container user gets its own copy, because private keys are readable only by their owner. */
 export const userFolder = (folder: string, user: number): string => `${folder}/user-${user}`;
 
-/** Annotation of instances, by which the agent of their node knows what to ask for. */
+/** The pod annotation that tells the node's agent which certificates to request. */
 export const CREDENTIALS_ANNOTATION = 'zonewright.dev/credentials';
 export const wantedSchema = z.object({
   service: z.string().regex(SERVICE_NAME),
   credentials: z.array(credential).min(1),
-  /** Users that containers run as, or the one that stands for a unit's. */
+  /** The uids that the containers run as, or `UNIT_USER` for a systemd unit. */
   users: z.array(z.number().int().min(UNIT_USER)),
 });
 export type WantedCredentials = z.output<typeof wantedSchema>;
 
 export interface ServiceProfile extends CertificateProfile {
-  /** Folder of the pair where containers see it: `x509/web/server`. */
+  /** The key pair's folder below the mount point: `x509/web/server`. */
   readonly seenAt: string;
-  /** File of the authority by which others are known. */
+  /** The CA file below the mount point. */
   readonly authoritySeenAt: string;
 }
 
 type Host = Pick<MachineFacts, 'instanceId' | 'role' | 'privateIp'>;
 
-/** Certificates of a service on one machine. What they say is decided here, for who asks and for who signs alike. */
+/** The certificate profiles of a service on one node. The node's agent and the signer both derive them here. */
 export const serviceProfiles = (
   host: Host,
   service: string,
@@ -82,7 +101,7 @@ export const serviceProfiles = (
       return {
         id: `${service}.${digestOf(credentials)}.${side}.${one.name}`,
         authority: one.coordination ? 'discovery' : SERVICES_AUTHORITY,
-        // The short name of the host: X.509 has room for 64 letters.
+        // The instance id, because the full host name could exceed X.509's limit of 64 characters.
         commonName: one.coordination ? serviceUser(service).name : `${service}@${host.instanceId}`,
         dnsNames: isServer ? serverNames(host, service, one) : [],
         ipAddresses: isServer ? [host.privateIp, '127.0.0.1'] : [],
@@ -96,13 +115,13 @@ export const serviceProfiles = (
     }),
   );
 
-/** Of which pairs a credential is made. */
+/** The key pairs that a credential consists of. */
 export const sidesOf = (one: Credential): readonly ('client' | 'server')[] =>
   one.coordination ? ['client'] : (['client', 'server'] as const).filter((side) => one[`enable_${side}`]);
 
 const serverNames = (host: Host, service: string, { extra_san: more }: Credential): string[] => [
   ...new Set([
-    // `7.web.zone.local` is one of its instances: who watches them asks each.
+    // The wildcard covers single instances such as `7.web.zone.local`, which Prometheus scrapes.
     ...[service, `*.${service}`, ...more.filter((name) => EXTRA_NAME.test(name))].map(
       (name) => `${name}.zone.local`,
     ),

@@ -75,10 +75,11 @@ function dockerOptionsNotes(
 export const MACHINE_NAMES_RESERVED = 'machine-names-reserved';
 
 /**
- * A service may be called `worker` or `router` as long as it cannot pass for those machines, in DNS or by its certificate.
+ * A service may be called `worker` or `router` as long as it cannot impersonate those machines, in DNS or by
+ * certificate.
  *
- * @param known what the border reports that it can do; `undefined` if it has not been asked yet
- * @throws {InvalidInput} if it could
+ * @param known the features that the border reports; `undefined` if it has not been queried yet
+ * @throws {InvalidInput} if the service could impersonate them
  */
 export function mustNotPassForMachines(
   service: string,
@@ -97,9 +98,10 @@ export function mustNotPassForMachines(
 }
 
 /**
- * `--plan --json` prints `options.soakSeconds` even if it was not given, as 0.1.0 did, beside the hash of the plan without
- * it. A program that starts the workflow with both must get that plan. In every other case the options are hashed as they
- * were given, because the CLI and the workers can be of different releases and must compute the same hash.
+ * `--plan --json` prints `options.soakSeconds` even if it was not given, as 0.1.0 did, beside the hash of the plan
+ * without it. A program that starts the workflow with both must get that plan. In every other case the options are
+ * hashed as they were given, because the CLI and the workers can be of different releases and must compute the same
+ * hash.
  *
  * @param specsOf the services that a plan changes
  */

@@ -7,17 +7,17 @@ import { servicesSchema, type ServicesSpec } from './spec.ts';
 type Endpoint = ServiceSpec['public_endpoints'][number];
 
 /**
- * What a zone makes of endpoints: one that says no scheme is https, and where public names have no certificates that is
- * published to nobody.
+ * Resolves endpoint schemes for a zone. The default scheme is https. In a zone without HTTPS such an endpoint is left
+ * without a scheme, which means that it is not published.
  *
- * @throws {InvalidInput} where something is not right by HTTPS, as a service that routers could not know, or needs an OpenID
- *   provider that the zone does not have
+ * @throws {InvalidInput} if an https endpoint is invalid, for example without a server certificate, or if a service
+ *   needs an OpenID provider and the zone has none
  */
 export function endpointsIn(
   { zone, publicDomain, hasSignIn = false }: Pick<ZoneState, 'zone' | 'publicDomain' | 'hasSignIn'>,
   services: ServicesSpec,
 ): ServicesSpec {
-  if (!hasSignIn) mustNeedNoProvider(zone, services);
+  if (!hasSignIn) assertNoProviderNeeded(zone, services);
   const withEndpoints = (change: (one: Endpoint) => Endpoint) =>
     Object.fromEntries(
       Object.entries(services).map(([name, spec]) => [
@@ -33,9 +33,9 @@ export function endpointsIn(
   return parse(servicesSchema, all, `services of ${zone}`);
 }
 
-/** What nobody could use without a provider. */
-function mustNeedNoProvider(zone: string, services: ServicesSpec): void {
-  const expected = 'nothing: the zone’s file has no "signIn", which says who knows people and clients';
+/** Refuses sign-in and OAuth 2.0 clients, for a zone without an OpenID provider. */
+function assertNoProviderNeeded(zone: string, services: ServicesSpec): void {
+  const expected = 'no value: this needs an OpenID provider, and the zone file has no "signIn"';
   const issues = Object.entries(services).flatMap(([service, spec]) => [
     ...spec.public_endpoints.flatMap(({ enable_sso_proxy: value }, at) =>
       value ? [{ path: `${service}.public_endpoints[${at}].enable_sso_proxy`, value, expected }] : [],

@@ -1,4 +1,4 @@
-/** OAuth 2.0 clients of services: registered at the provider of the zone, and given to containers as secrets. */
+/** OAuth 2.0 clients of services. They are registered with the zone's OpenID provider and mounted as secrets. */
 import { z } from 'zod';
 import { text } from '../../zone/spec/fields.ts';
 import { secretText, secretVersion, type Secret } from './secrets.ts';
@@ -9,20 +9,28 @@ export const oauth2Client = z.strictObject({
   name: text(
     /^[a-z0-9]([a-z0-9-]{0,39}[a-z0-9])?$/,
     'lower-case letters, digits and dashes, at most 41, e.g. "shop"',
-  ).meta({ description: 'Containers find /run/secrets/<name>.client-id and <name>.client-secret.' }),
+  ).meta({
+    description:
+      'The name of the client. Containers read /run/secrets/<name>.client-id and /run/secrets/<name>.client-secret.',
+  }),
   redirect_uris: z
     .array(z.url({ protocol: /^https?$/, error: 'a URL, e.g. "https://shop.example.com/callback"' }))
     .default([])
-    .meta({ description: 'Where the provider may send people back to.' }),
+    .meta({ description: 'The URLs to which the provider may redirect users after sign-in. Default: none.' }),
   grant_types: z.array(z.enum(GRANTS)).min(1).optional().meta({
-    description: 'authorization_code without it where there are redirect_uris, else client_credentials.',
+    description:
+      'The OAuth 2.0 grant types. Default: authorization_code if there are redirect_uris, otherwise client_credentials.',
   }),
-  scope: text(/^[\x21-\x7e]+( [\x21-\x7e]+)*$/, 'scopes with a blank between them').optional(),
-  version: secretVersion.optional().meta({ description: 'Which registration. Plans say it.' }),
+  scope: text(/^[\x21-\x7e]+( [\x21-\x7e]+)*$/, 'scopes separated by single spaces')
+    .optional()
+    .meta({ description: "The scopes to register, separated by spaces. Default: the provider's." }),
+  version: secretVersion
+    .optional()
+    .meta({ description: 'Identifies the registration. Planning sets it, so leave it out.' }),
 });
 export type OAuth2Client = z.output<typeof oauth2Client>;
 
-/** As secrets, two files for each: who it is, and by what it proves that. */
+/** The two secret files of a client: its id and its secret. */
 export const clientSecrets = ({ name, version }: OAuth2Client): Secret[] =>
   ['client-id', 'client-secret'].map((what) => ({
     name: `${name}.${what}`,
@@ -30,18 +38,18 @@ export const clientSecrets = ({ name, version }: OAuth2Client): Secret[] =>
     ...(version === undefined ? {} : { version }),
   }));
 
-interface Having {
+interface SecretSources {
   readonly secrets?: readonly Secret[] | undefined;
   readonly oauth2_clients?: readonly OAuth2Client[] | undefined;
 }
 
-/** All that containers of a service find as secrets. */
-export const allSecrets = ({ secrets = [], oauth2_clients: clients = [] }: Having): Secret[] => [
+/** All secret files that a service's containers get, including those of its OAuth 2.0 clients. */
+export const allSecrets = ({ secrets = [], oauth2_clients: clients = [] }: SecretSources): Secret[] => [
   ...secrets,
   ...clients.flatMap(clientSecrets),
 ];
 
-/** What a provider is told: https://www.rfc-editor.org/rfc/rfc7591#section-2 */
+/** The client metadata for dynamic registration: https://www.rfc-editor.org/rfc/rfc7591#section-2 */
 export function metadataOf(zone: string, service: string, client: OAuth2Client) {
   const { name, redirect_uris, scope } = client;
   const own = redirect_uris.length > 0 ? 'authorization_code' : 'client_credentials';
@@ -56,25 +64,25 @@ export function metadataOf(zone: string, service: string, client: OAuth2Client) 
   };
 }
 
-/** Registrations in the zone store, beside the secrets that people set. */
+/** The prefix of client registrations in the zone store, next to the secrets that users set. */
 export const REGISTRATIONS = 'secrets/clients/';
 export const registrationKey = (zone: string, service: string, version = ''): string =>
   `${REGISTRATIONS}${zone}/${service}/${version}.json`;
 
-/** What is known of one, sealed for the very object that has it. */
+/** A client registration. It is stored encrypted and bound to its object key. */
 export const registrationSchema = z.object({
   clientId: z.string(),
   clientSecret: z.string(),
-  /** Where and by what it can be removed, if it can: https://www.rfc-editor.org/rfc/rfc7592 */
+  /** The URL and token for deleting it, if the provider supports that: https://www.rfc-editor.org/rfc/rfc7592 */
   uri: z.url().optional(),
   token: z.string().optional(),
-  /** By which the provider's own HTTPS is verified. */
+  /** The CA that verifies the provider's HTTPS certificate. */
   authority: z.string().optional(),
 });
 export type Registration = z.output<typeof registrationSchema>;
 
-/** What a plan says of them: which there are, and where containers see each. */
-export const secretLines = ({ secrets = [], oauth2_clients: clients = [] }: Having): string[] => [
+/** Plan lines that list a service's secrets and clients, with their paths in the container. */
+export const secretLines = ({ secrets = [], oauth2_clients: clients = [] }: SecretSources): string[] => [
   ...secrets.map((one) => `secret     ${secretText(one)}`),
   ...clients.map(
     ({ name, version }) =>

@@ -1,5 +1,5 @@
 /**
- * Promenade's list of certificates, in the terms of a zone: what its machines have by themselves, and what becomes
+ * Converts a Promenade PKI catalog: each certificate either is built into a zone's machines, or becomes an entry of
  * `service_credentials`. https://docs.airshipit.org/promenade/configuration/pki-catalog.html
  */
 import { z } from 'zod';
@@ -29,24 +29,28 @@ export const catalogSchema = z.object({
 });
 
 export interface Converted {
-  /** `<authority>/<document_name>`, or the name of a pair of keys. */
+  /** `<authority>/<document_name>`, or the name of a key pair. */
   readonly document: string;
-  /** What takes its place. */
+  /** What replaces it. */
   readonly becomes: string;
-  /** For `service_credentials` of the service that has used it. */
+  /** The entry to add to `service_credentials` of the service that used it. */
   readonly credential?: z.input<typeof credential>;
-  /** What it has said and its successor does not. */
+  /** The names and groups of the original that the replacement lacks. */
   readonly without: readonly string[];
 }
 
-/** The first that fits, by authority and common name: the certificates of `domain/machines/certificates.ts`. */
-const OWN: readonly (readonly [authority: RegExp, commonName: RegExp, becomes: string])[] = [
+/** Maps CA and common name to a certificate of `domain/machines/certificates.ts`. The first match applies. */
+const BUILT_IN: readonly (readonly [authority: RegExp, commonName: RegExp, becomes: string])[] = [
   [/^(kubernetes|kubelet)$/, /^system:node:/, 'kubelet-client and kubelet-server of each worker'],
   [/^kubernetes$/, /^(kube-)?apiserver$/, 'apiserver of each director'],
   [/^kubernetes$/, /^system:kube-scheduler$/, 'scheduler of each director'],
   [/^kubernetes$/, /^system:kube-controller-manager$/, 'controller-manager of each director'],
   [/^kubernetes$/, /^system:kube-proxy$/, 'kube-proxy of each worker'],
-  [/^kubernetes$/, /./, 'nothing lasting: people have "zonewright zone kubeconfig", pods a service account'],
+  [
+    /^kubernetes$/,
+    /./,
+    'no long-lived certificate: users run "zonewright zone kubeconfig", and pods use a service account',
+  ],
   [/^kubelet$/, /./, 'apiserver-kubelet-client of each director'],
   [/^kubernetes-etcd$/, /^(kube-)?apiserver$/, 'apiserver-etcd-client of each director'],
   [/^kubernetes-etcd$/, /^anchor$/, 'operator-etcd-client of each border'],
@@ -64,7 +68,7 @@ export const convertCatalog = ({ data }: z.output<typeof catalogSchema>): Conver
     document: name,
     becomes:
       name === 'service-account'
-        ? 'the key of service accounts of the zone'
+        ? "the zone's service account signing key"
         : `a secret: "zonewright secret set ${name}"`,
     without: [],
   })),
@@ -74,9 +78,9 @@ function converted(authority: string, one: Certificate): Converted {
   const { document_name: name, common_name: commonName, groups, kubernetes_service_names: services } = one;
   const document = `${authority}/${name}`;
   const hosts = one.hosts.filter((host) => !['localhost', '127.0.0.1'].includes(host));
-  const [, , own] = OWN.find(([by, called]) => by.test(authority) && called.test(commonName)) ?? [];
+  const [, , own] = BUILT_IN.find(([by, called]) => by.test(authority) && called.test(commonName)) ?? [];
   if (own !== undefined) return { document, becomes: own, without: hosts };
-  // A zone signs for nothing but its own names.
+  // A zone signs certificates only for names under zone.local.
   const isShort = (host: string) => EXTRA_NAME.test(host) && !host.includes('.');
   const short = [...hosts, ...services.map((service) => service.replace(/\..*/, ''))].filter(isShort);
   const serves = one.hosts.length + services.length > 0;

@@ -1,4 +1,7 @@
-/** CPU and memory as Kubernetes quantities: https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/quantity/ */
+/**
+ * CPU and memory as Kubernetes quantities:
+ * https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/quantity/
+ */
 import { z } from 'zod';
 
 const QUANTITY = /^(\+?(?:\d+\.?\d*|\.\d+))(?:([KMGTPE]i|[numkMGTPE])|([eE][+-]?\d+))?$/;
@@ -15,7 +18,7 @@ export function quantityValue(quantity: string | number): number {
 }
 
 const MAX_CORES = 1_000;
-const CPU = `processors, e.g. 0.5 or "500m": more than 0 and at most ${MAX_CORES}`;
+const CPU = `CPU cores, e.g. 0.5 or "500m": more than 0 and at most ${MAX_CORES}`;
 
 export const cpuQuantity = z
   .union([z.number(), z.string()], { error: CPU })
@@ -23,7 +26,7 @@ export const cpuQuantity = z
   // Quoting a number must not change the service's version.
   .overwrite((cpu) => (typeof cpu === 'string' && /^[\d.]+$/.test(cpu) ? Number(cpu) : cpu));
 
-/** Anything less is a slip such as `512` or `512m` for `512Mi`. */
+/** Anything less is a typo, such as `512` or `512m` for `512Mi`. */
 const MIN_BYTES = 1_000;
 const MAX_BYTES = 2 ** 63;
 const MEMORY = 'memory, e.g. "256Mi", "1.5Gi" or "1G"';

@@ -1,6 +1,6 @@
 /**
- * One service as `services.yml` describes it. Records are read by this, too: what it once let pass it lets pass for ever.
- * What files are refused for since then is in `agreement.ts`.
+ * One service in `services.yml`. Stored records are parsed with this schema too, so it must keep accepting everything
+ * that it ever accepted. Newer rules for files are in `validation.ts`.
  */
 import { z } from 'zod';
 import { DRAIN_SECONDS } from '../../discovery/values.ts';
@@ -23,60 +23,75 @@ const numInstances = z
   .default('all')
   .meta({
     anyOf: [{ const: 'all' }, { type: 'integer', minimum: 1, maximum: MAX_INSTANCES }],
-    description: 'How many instances; "all": as many as there are workers that it may run on.',
+    description:
+      'The number of instances, or "all" for one per worker node of the scheduling group. Default: all.',
   });
 
-/** What a rolled service cannot have, whatever its value. */
+/** An attribute that is always refused, with the reason. */
 const never = (why: string) =>
   z
     .unknown()
-    .refine((value) => value === undefined, { error: `nothing: ${why}` })
+    .refine((value) => value === undefined, { error: `no value: ${why}` })
     .optional()
     .meta({ description: `Refused: ${why}.`, not: {} });
 
-const VOLUMES = 'instances of a service are replaced by new ones, to which no volume of an old one can go';
-const SCALING = 'a roll counts on the number of instances that it found; set num_instances';
+const VOLUMES = 'a roll replaces instances with new ones, which cannot take over the volumes of the old ones';
+const SCALING = 'a roll needs a fixed number of instances; set num_instances';
 
 export const serviceSchema = z.strictObject({
   scheduling_group: groupName
     .optional()
-    // As Ansible's group of that name, which these files are written for.
+    // "all" means no restriction, as in Ansible.
     .transform((group) => (group === EVERYBODY ? undefined : group))
     .meta({
       description:
-        'Only workers of this group, which the zone file puts them in; all workers with "all" or without it.',
+        'Run only on the worker nodes of this group ("workers[].groups" in the zone file). Default: all.',
     }),
   num_instances: numInstances,
   one_per_node: z.boolean().optional().meta({
-    description: 'No worker runs two of its instances: there may be no more of them than workers.',
+    description:
+      'Never run two instances on one node. num_instances then cannot exceed the number of worker nodes. Default: false.',
   }),
   service_credentials: z.array(credential).default([]).meta({
     description:
-      'Keys and certificates, made on each node that the service runs on and renewed there, by which services know each other.',
+      "TLS certificates from the zone's services CA, for mutual TLS between services. Keys are generated on each node, and certificates are renewed automatically. Default: none.",
   }),
-  secrets: z
-    .array(secret)
-    .optional()
-    .meta({ description: 'Files in /run/secrets, by the names of secrets.' }),
+  secrets: z.array(secret).optional().meta({
+    description:
+      'Secrets to mount as files in /run/secrets. Each entry is a name, or a map with "name". Default: none.',
+  }),
   oauth2_clients: z.array(oauth2Client).optional().meta({
     description:
-      'Clients at the OpenID provider of the zone, registered for this service and removed with it.',
+      "OAuth 2.0 clients to register with the zone's OpenID provider. They are removed with the service. Default: none.",
   }),
-  monitoring_endpoints: z.array(monitoringEndpoint).default([]),
-  public_endpoints: z.array(publicEndpoint).default([]),
-  containers: z.array(container).default([]),
-  health: health
-    .optional()
-    .meta({ description: 'When an instance may be routed. Without it: once its port accepts a connection.' }),
-  drain_seconds: wholeNumber(0, 3_600).default(DRAIN_SECONDS).meta({
+  monitoring_endpoints: z
+    .array(monitoringEndpoint)
+    .default([])
+    .meta({ description: 'Endpoints that Prometheus scrapes on each instance. Default: none.' }),
+  public_endpoints: z.array(publicEndpoint).default([]).meta({
     description:
-      'An instance that routers no longer know is stopped once no connection needs it, and at the latest after this long.',
+      'The names under which borders publish the service. All must have the same port and scheme. Default: not published.',
   }),
+  containers: z.array(container).default([]).meta({
+    description:
+      'The containers of each instance. They run in one pod and share its address. Default: none, and the service runs as the systemd unit <service>@.service from the machine image.',
+  }),
+  health: health.optional().meta({
+    description:
+      'The readiness check that an instance must pass to get traffic. Default: a TCP connection to the routed port.',
+  }),
+  drain_seconds: wholeNumber(0, 3_600)
+    .default(DRAIN_SECONDS)
+    .meta({
+      description: `The maximum number of seconds to wait for connections to a deregistered instance to close before stopping it. Default: ${DRAIN_SECONDS}.`,
+    }),
   min_available: someOrNoInstances.optional().meta({
     description:
-      'Instances that evictions must leave announced. A percentage is rounded up. Default: num_instances.',
+      'The disruption budget: how many instances must keep serving during evictions. A number, or a percentage that is rounded up. Default: num_instances.',
   }),
-  strategy: strategySchema.optional().meta({ description: 'How its instances are replaced by new ones.' }),
+  strategy: strategySchema.optional().meta({
+    description: 'How a roll replaces instances. Default: all new instances start before any old one stops.',
+  }),
   volume_claim_templates: never(VOLUMES),
   volumeClaimTemplates: never(VOLUMES),
   autoscaler: never(SCALING),

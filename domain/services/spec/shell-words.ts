@@ -1,13 +1,17 @@
-/** Splits a line into arguments by the quoting rules of `sh`. Nothing is expanded: `$`, `*`, `#`, `;` and `|` are text. */
+/**
+ * Splits a line into arguments by the quoting rules of `sh`. Nothing is expanded: `$`, `*`, `#`, `;` and `|` are text.
+ */
 import { split } from 'shlex';
 
-/** An escaped character, a single-quoted part, a double-quoted part, or a character that shlex would treat specially. */
+/**
+ * An escaped character, a single-quoted part, a double-quoted part, or a character that shlex would treat specially.
+ */
 const PART = /\\.?|'[^']*'?|"((?:\\.|[^"\\])*)"|[$\r]/gs;
 
 /**
- * Respells what shlex 3.0 reads differently from `sh`. It keeps the backslash of `"\$"`, unescapes the start of a word a
- * second time after each double-quoted part, reads `$'…'` as bash does, splits at a carriage return, and rejects a final
- * backslash.
+ * Respells what shlex 3.0 reads differently from `sh`. It keeps the backslash of `"\$"`, unescapes the start of a word
+ * a second time after each double-quoted part, reads `$'…'` as bash does, splits at a carriage return, and rejects a
+ * final backslash.
  */
 function forShlex(line: string): string {
   return line.replace(PART, (part: string, doubleQuoted: string | undefined) => {
@@ -26,7 +30,7 @@ export function splitWords(line: string): string[] | undefined {
   }
 }
 
-/** The same for a stored service. Earlier releases accepted an open quote, and closed it at the end of the line. */
+/** `splitWords` for a stored service. Earlier releases accepted an open quote, and closed it at the end of the line. */
 export function words(line: string): string[] {
   return (
     splitWords(line) ?? splitWords(`${line}'`) ?? splitWords(`${line}"`) ?? splitWords(`${line}\\"`) ?? []

@@ -6,20 +6,20 @@ import { serviceName } from './attributes.ts';
 import { serviceSchema } from './service.ts';
 
 /**
- * `services.yml`: services by name, as somebody gives them; what runs already is never read by this. Parsing what was
- * parsed changes nothing.
+ * `services.yml`: services by name. This validates user input only, never stored records. Parsing its output again
+ * changes nothing.
  */
 export const servicesSchema = z.record(serviceName, serviceSchema).superRefine((services, context) => {
-  // Whether services agree can be said only of those that are right by themselves.
-  const wrong = wrongKeys(context.issues);
-  const right = Object.entries(services).filter(([name]) => !wrong.has(name));
-  for (const { path, message } of crossFieldErrors(Object.fromEntries(right)))
+  // Cross-field rules apply only to the services whose fields are valid.
+  const invalid = wrongKeys(context.issues);
+  const valid = Object.entries(services).filter(([name]) => !invalid.has(name));
+  for (const { path, message } of crossFieldErrors(Object.fromEntries(valid)))
     context.addIssue({ code: 'custom', path: [...path], message });
 }, EVEN_IF_WRONG);
 
 export type ServicesSpec = z.output<typeof servicesSchema>;
 
-/** Services as the zone store keeps them, under their hash. */
+/** Serializes services for the zone store, where they are stored under their hash. */
 export function servicesText(services: ServicesSpec): { readonly digest: string; readonly text: string } {
   const text = canonicalJson(services);
   return { digest: sha256Hex(text), text };

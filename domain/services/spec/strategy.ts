@@ -1,26 +1,26 @@
-/** How the instances of a service are replaced, as `strategy` of `services.yml` has it. */
+/** The `strategy` of a service in `services.yml`: how a roll replaces its instances. */
 import { z } from 'zod';
 import { hasUrlCredentials, redactUrls } from '../../text/url-credentials.ts';
 import { text, wholeNumber } from '../../zone/spec/fields.ts';
 import { secretName } from './secrets.ts';
 
-/** Instances that a service can have. */
+/** The maximum number of instances of one service. */
 export const MAX_INSTANCES = 500;
 export const DAY_SECONDS = 86_400;
 
-const PART = 'a number of instances or a percentage of them, e.g. 5 or "25%"';
+const EXPECTED_COUNT = 'a number of instances or a percentage of them, e.g. 5 or "25%"';
 
 const countOrPercentage = (least: 0 | 1, percentage: RegExp) =>
-  z.union([wholeNumber(least, MAX_INSTANCES), text(percentage, PART)], { error: PART });
+  z.union([wholeNumber(least, MAX_INSTANCES), text(percentage, EXPECTED_COUNT)], { error: EXPECTED_COUNT });
 
-/** Some of the instances that a service shall have. */
+/** A positive number of instances, or a percentage of `num_instances`. */
 export const someInstances = countOrPercentage(1, /^([1-9]\d?|100)%$/);
 export type SomeInstances = z.output<typeof someInstances>;
 
-/** The same, or none. */
+/** A number or percentage of instances that may be zero. */
 export const someOrNoInstances = countOrPercentage(0, /^([1-9]?\d|100)%$/);
 
-/** How many these are of `all`. Kubernetes rounds every percentage up, except that of `maxUnavailable`. */
+/** Resolves a number or percentage against a total. Kubernetes rounds every percentage up, except `maxUnavailable`. */
 export const countOfSome = (some: SomeInstances, all: number, round = Math.ceil): number =>
   Math.min(all, typeof some === 'number' ? some : round((all * Number.parseInt(some, 10)) / 100));
 
@@ -32,27 +32,32 @@ const gateAuth = z.strictObject({
     .string()
     .regex(/^[^:\r\n]{1,256}$/, 'a user name without ":"')
     .optional()
-    .meta({ description: 'For HTTP basic authentication.' }),
+    .meta({
+      description:
+        'The user name for HTTP basic authentication. Default: none, and the secret is a bearer token.',
+    }),
 });
 
 const gate = z
   .strictObject({
-    query: z
-      .string()
-      .min(1)
-      .max(2_000)
-      .meta({ description: 'PromQL. Each value that it gives has to keep to the bound.' }),
-    below: z.number().optional(),
-    above: z.number().optional(),
+    query: z.string().min(1).max(2_000).meta({
+      description:
+        'A PromQL query. Every value that it returns must be strictly within the bound. While it returns no data or only NaN, the roll waits.',
+    }),
+    below: z.number().optional().meta({ description: 'The upper bound. Set either this or "above".' }),
+    above: z.number().optional().meta({ description: 'The lower bound. Set either this or "below".' }),
     prometheus: z
       .url({ protocol: /^https?$/, error: 'the address of a Prometheus server, e.g. "http://10.0.0.9:9090"' })
       // Records of 0.2.0 may hold a password here. They must still open, and it must not reach a plan or a history.
       .overwrite(redactUrls)
       .optional()
       .meta({
-        description: "A Prometheus server as the zone's border reaches it; the zone's own without it.",
+        description:
+          "The URL of a Prometheus server that the zone's border can reach, without credentials. Default: the zone's own Prometheus.",
       }),
-    auth: gateAuth.optional().meta({ description: 'Credentials for the server at "prometheus".' }),
+    auth: gateAuth
+      .optional()
+      .meta({ description: 'Credentials for the server at "prometheus". Default: none.' }),
   })
   .refine(({ below, above }) => (below === undefined) !== (above === undefined), {
     error: 'either "below" or "above"',
@@ -74,42 +79,51 @@ export function withoutNaN(query: string): { readonly ofVector: string; readonly
   return { ofVector, ofScalar: `vector${ofVector}` };
 }
 
-/** What a gate expects, as a person reads it. */
+/** Formats a gate's bound: `below 0.5`. */
 export const boundText = ({ below, above }: Pick<Gate, 'below' | 'above'>): string =>
   below === undefined ? `above ${above}` : `below ${below}`;
 
 export const strategySchema = z.strictObject({
   batch: someInstances.optional().meta({
-    description: 'New instances that start at the same time; a quarter of all, but at least ten, without it.',
+    description:
+      'How many new instances start at a time: a number, or a percentage that is rounded up. Default: 25%, but at least 10.',
   }),
   surge: countOrPercentage(0, /^(0|[1-9]\d{0,3})%$/)
     .optional()
     .meta({
       description:
-        'Instances that may run beyond num_instances meanwhile. A percentage is rounded up. Default: 100%.',
+        'How many instances may run beyond num_instances during a roll: a number, or a percentage that is rounded up. Default: 100%.',
     }),
   max_unavailable: someOrNoInstances.optional().meta({
     description:
-      'Instances that may be missing of num_instances meanwhile. A percentage is rounded down. Default: 0.',
+      'How many of num_instances may be unavailable during a roll: a number, or a percentage that is rounded down. Default: 0.',
   }),
   canary: z
     .strictObject({
-      instances: someInstances.default(1),
+      instances: someInstances.default(1).meta({
+        description: 'The number of canary instances, or a percentage that is rounded up. Default: 1.',
+      }),
       pause_seconds: wholeNumber(1, DAY_SECONDS).optional().meta({
-        description: 'After this long the others follow; once somebody agrees without it.',
+        description:
+          'Seconds that the canary serves before the roll continues. Default: until a user approves.',
       }),
     })
     .optional()
-    .meta({ description: 'New instances that serve beside the old ones at first.' }),
+    .meta({
+      description:
+        'Start a few new instances first, and let them serve alongside the old ones. Default: no canary.',
+    }),
   gate: gate.optional().meta({
-    description: 'What must hold after the canary, and before the old instances are forgotten.',
+    description:
+      'A metric gate: a Prometheus query that must pass after the canary, and again before the roll is committed. Default: none.',
   }),
   soak_seconds: wholeNumber(0, DAY_SECONDS).optional().meta({
     description:
-      'How long the new instances must hold out alone before there is no way back; ten without it.',
+      'Seconds that the new instances must stay healthy after the old ones have stopped, before the roll is committed. Default: 10.',
   }),
   on_failure: z.enum(['ask', 'roll-back']).optional().meta({
-    description: 'Whether a roll that fails asks first, which it does without it, or is taken back at once.',
+    description:
+      'What a failed roll does: "ask" waits for a user to decide, and "roll-back" rolls back at once. Default: ask.',
   }),
 });
 export type ServiceStrategy = z.output<typeof strategySchema>;

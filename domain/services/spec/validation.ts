@@ -13,11 +13,11 @@ type Services = Readonly<Record<string, ServiceSpec>>;
 
 export interface CrossFieldError {
   readonly path: readonly (string | number)[];
-  /** What would have been right. */
+  /** What a valid value looks like. */
   readonly message: string;
 }
 
-/** What cannot be right together, each field being right by itself. */
+/** Checks the rules between fields and between services. Each field must already be valid by itself. */
 export function crossFieldErrors(services: Services): CrossFieldError[] {
   return [
     ...Object.entries(services).flatMap(([name, spec]) =>
@@ -28,15 +28,20 @@ export function crossFieldErrors(services: Services): CrossFieldError[] {
 }
 
 const withinService = (spec: ServiceSpec): CrossFieldError[] => [
-  ...repeated(spec, (one) => one.name, 'name', 'a name that no other container of the service has'),
-  ...repeated(spec, (one) => one.port, 'port', 'a port that no other container has: they share an address'),
+  ...duplicateErrors(spec, (one) => one.name, 'name', 'a name that no other container of the service has'),
+  ...duplicateErrors(
+    spec,
+    (one) => one.port,
+    'port',
+    'a port that no other container has: they share an address',
+  ),
   ...valueProblems(spec),
-  ...targets(spec),
+  ...mountPointErrors(spec),
   ...endpoints(spec),
-  ...serving(spec),
-  ...encrypted(spec),
+  ...portErrors(spec),
+  ...httpsErrors(spec),
   ...credentials(spec),
-  ...secretsDisagree(spec),
+  ...secretErrors(spec),
   ...gateAddress(spec),
   ...(typeof spec.num_instances === 'number' &&
   typeof spec.min_available === 'number' &&
@@ -44,7 +49,7 @@ const withinService = (spec: ServiceSpec): CrossFieldError[] => [
     ? [{ path: ['min_available'], message: `at most num_instances, ${spec.num_instances}` }]
     : []),
   ...(spec.health?.type === 'tcp' && spec.health.path !== undefined
-    ? [{ path: ['health', 'path'], message: 'nothing: a check of type tcp has no path' }]
+    ? [{ path: ['health', 'path'], message: 'no value: a check of type tcp has no path' }]
     : []),
 ];
 
@@ -53,7 +58,7 @@ function gateAddress({ strategy }: ServiceSpec): CrossFieldError[] {
   return message === undefined ? [] : [{ path: ['strategy', 'gate', 'prometheus'], message }];
 }
 
-function repeated(
+function duplicateErrors(
   { containers }: ServiceSpec,
   valueOf: (one: ServiceSpec['containers'][number]) => string | number | undefined,
   field: string,
@@ -67,13 +72,13 @@ function repeated(
   );
 }
 
-const targets = ({ containers }: ServiceSpec): CrossFieldError[] =>
+const mountPointErrors = ({ containers }: ServiceSpec): CrossFieldError[] =>
   containers.flatMap(({ volumes }, at) => {
     const all = Object.values(volumes).map((target) => mountOf(target).mountPath);
     const twice = Object.keys(volumes).find(
       (_, place) => all.indexOf(all[place]!) !== all.lastIndexOf(all[place]!),
     );
-    const message = 'another path: two sources cannot be seen at the same place';
+    const message = 'another path: two volumes cannot have the same mount point';
     return twice ? [{ path: ['containers', at, 'volumes', twice], message }] : [];
   });
 
@@ -87,22 +92,27 @@ function endpoints({ public_endpoints: all }: ServiceSpec): CrossFieldError[] {
     const path = ['public_endpoints', at] as const;
     if (one.port !== first.port)
       return [
-        { path: [...path, 'port'], message: `${first.port}, as the first one has: a service has one port` },
+        {
+          path: [...path, 'port'],
+          message: `${first.port}, as in the first endpoint: a service has one port`,
+        },
       ];
     if (one.scheme !== first.scheme)
-      return [{ path: [...path, 'scheme'], message: `"${first.scheme}", as the first one has` }];
+      return [{ path: [...path, 'scheme'], message: `"${first.scheme}", as in the first endpoint` }];
     if (one.enable_sso_proxy && one.scheme === 'tcp')
-      return [{ path: [...path, 'enable_sso_proxy'], message: 'nothing: nobody signs in by TCP' }];
-    // The service's own name leads there, too.
+      return [
+        { path: [...path, 'enable_sso_proxy'], message: 'no value: sign-in does not work with scheme tcp' },
+      ];
+    // All names reach the same instances, so one open endpoint would bypass sign-in.
     if ((one.enable_sso_proxy ?? false) !== (first.enable_sso_proxy ?? false))
       return [{ path: [...path, 'enable_sso_proxy'], message: 'the same for all endpoints of a service' }];
     return [];
   });
 }
 
-function serving(spec: ServiceSpec): CrossFieldError[] {
+function portErrors(spec: ServiceSpec): CrossFieldError[] {
   const { containers, public_endpoints: all, health } = spec;
-  if (containers.length === 0) return servingUnit(spec);
+  if (containers.length === 0) return unitPortErrors(spec);
   const ports = containers.flatMap(({ port }) => (port === undefined ? [] : [port]));
   if (ports.length === 0)
     return [
@@ -116,27 +126,32 @@ function serving(spec: ServiceSpec): CrossFieldError[] {
     return [{ path: ['health', 'port'], message: `a port of its containers: ${known}` }];
   const served = all.find(({ scheme }) => scheme !== undefined)?.port ?? ports[0];
   const other = containers.findIndex((one) => one.host_port !== undefined && one.port !== served);
-  const routed = `nothing: only port ${served} is routed, and can have one`;
+  const routed = `no value: only the container with the routed port ${served} can have a host_port`;
   return other < 0 ? [] : [{ path: ['containers', other, 'host_port'], message: routed }];
 }
 
-function servingUnit(spec: ServiceSpec): CrossFieldError[] {
+function unitPortErrors(spec: ServiceSpec): CrossFieldError[] {
   const port = unitPort(spec);
   if (port === undefined)
-    return [{ path: ['public_endpoints'], message: 'one with the port of its unit, or containers' }];
+    return [
+      {
+        path: ['public_endpoints'],
+        message: 'an endpoint with the port of the systemd unit, or "containers"',
+      },
+    ];
   const isAskedElsewhere = spec.health?.port !== undefined && spec.health.port !== port;
   return isAskedElsewhere ? [{ path: ['health', 'port'], message: `the port of its unit: ${port}` }] : [];
 }
 
-/** A router asks nobody whom it cannot know. */
-const encrypted = ({ public_endpoints: all, service_credentials: own }: ServiceSpec): CrossFieldError[] =>
+/** Routers verify an https service, so it needs a server certificate. */
+const httpsErrors = ({ public_endpoints: all, service_credentials: own }: ServiceSpec): CrossFieldError[] =>
   own.some((one) => sidesOf(one).includes('server'))
     ? []
     : all.flatMap(({ scheme }, at) =>
         scheme === 'https' ? [{ path: ['public_endpoints', at, 'scheme'], message: ENCRYPTED }] : [],
       );
 const ENCRYPTED =
-  '"http", or "service_credentials" with a certificate of the server: by it routers know the service';
+  '"http", or "service_credentials" with a server certificate: routers use it to verify the service';
 
 const HOST_NAME = 'a host name without "zone.local", which is added, e.g. "api" or "*.web"';
 
@@ -146,10 +161,12 @@ const credentials = ({ service_credentials: all, containers }: ServiceSpec): Cro
     const path = ['service_credentials', at] as const;
     const isTaken = all.findIndex((one) => one.name === name) < at;
     return [
-      ...(isTaken ? [{ path: [...path, 'name'], message: 'a name that no others of the service have' }] : []),
+      ...(isTaken
+        ? [{ path: [...path, 'name'], message: 'a name that no other credential of the service has' }]
+        : []),
       ...(sidesOf(credential).length > 0
         ? []
-        : [{ path: [...path, 'enable_server'], message: 'true where enable_client is not' }]),
+        : [{ path: [...path, 'enable_server'], message: 'true if enable_client is false' }]),
       ...extra_san.flatMap((extra, place) =>
         EXTRA_NAME.test(extra) ? [] : [{ path: [...path, 'extra_san', place], message: HOST_NAME }],
       ),
@@ -160,7 +177,7 @@ const credentials = ({ service_credentials: all, containers }: ServiceSpec): Cro
       .filter(([, target]) => all.length > 0 && hidesCredentials(mountOf(target).mountPath))
       .map(([source]) => ({
         path: ['containers', at, 'volumes', source],
-        message: `another path: the service's credentials are seen in ${CREDENTIALS_TARGET}`,
+        message: `another path: the service's credentials are mounted at ${CREDENTIALS_TARGET}`,
       })),
   ),
 ];
@@ -168,16 +185,16 @@ const credentials = ({ service_credentials: all, containers }: ServiceSpec): Cro
 const hidesCredentials = (target: string): boolean =>
   `${target}/`.startsWith(`${CREDENTIALS_TARGET}/`) || CREDENTIALS_TARGET.startsWith(`${target}/`);
 
-const SEEN_BY_UNITS = `nothing: units find their secrets in ${SECRETS_TARGET}`;
+const NO_PATH_FOR_UNITS = `no value: systemd units read their secrets from ${SECRETS_TARGET}`;
 
-interface Wanting {
+interface SecretsAndVolumes {
   readonly secrets?: readonly Secret[] | undefined;
   readonly oauth2_clients?: readonly OAuth2Client[] | undefined;
   readonly containers: readonly { readonly volumes: Readonly<Record<string, string>> }[];
 }
 
-/** What of a service's secrets cannot be right together with the rest of it, each with its place in that. */
-function secretsDisagree(spec: Wanting) {
+/** Finds duplicate secret names, and secret paths that overlap another mount. */
+function secretErrors(spec: SecretsAndVolumes) {
   const { secrets = [], oauth2_clients: clients = [], containers } = spec;
   const names = allSecrets(spec).map(({ name }) => name);
   if (names.length === 0) return [];
@@ -196,32 +213,32 @@ function secretsDisagree(spec: Wanting) {
         : [],
     ),
     ...volumes
-      .filter(({ target }) => meet(target, SECRETS_TARGET))
+      .filter(({ target }) => pathsOverlap(target, SECRETS_TARGET))
       .map(({ path }) => ({
         path,
-        message: `another path: the service's secrets are seen in ${SECRETS_TARGET}`,
+        message: `another path: the service's secrets are mounted at ${SECRETS_TARGET}`,
       })),
     ...secrets.flatMap(({ name, path = '' }, at) => [
       ...(before(at).some((one) => one.name === name)
-        ? [{ path: ['secrets', at], message: 'a name that no other of the service has' }]
+        ? [{ path: ['secrets', at], message: 'a name that no other secret of the service has' }]
         : []),
       ...(path !== '' &&
-      [...places, ...before(at).flatMap((one) => one.path ?? [])].some((one) => meet(path, one))
-        ? [{ path: ['secrets', at, 'path'], message: 'another path: something else is seen there' }]
+      [...places, ...before(at).flatMap((one) => one.path ?? [])].some((one) => pathsOverlap(path, one))
+        ? [{ path: ['secrets', at, 'path'], message: 'another path: something else is mounted there' }]
         : []),
       ...(path !== '' && containers.length === 0
-        ? [{ path: ['secrets', at, 'path'], message: SEEN_BY_UNITS }]
+        ? [{ path: ['secrets', at, 'path'], message: NO_PATH_FOR_UNITS }]
         : []),
     ]),
   ];
 }
 
 const isWithin = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`);
-const meet = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
+const pathsOverlap = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
 
-// Names and ports that services of one file ask for and another of them has.
-
-/** Who comes first has it; a service's own name is its own wherever it stands. */
+/**
+ * Finds names and ports that several services of a file claim. The first wins, but a service always keeps its own name.
+ */
 export function taken(services: Readonly<Record<string, ServiceSpec>>) {
   const held = new Map<string, Reach>(Object.keys(services).map((name) => [name, { publicNames: [] }]));
   // By name or port. Comparing each service with all others would take quadratic time.
@@ -235,13 +252,13 @@ export function taken(services: Readonly<Record<string, ServiceSpec>>) {
       holders.get(claim) ?? '',
       String(claim),
     ]);
-    const lost = clashes(service, wanted, only(held, rivals));
+    const lost = clashes(service, wanted, pickClaims(held, rivals));
     const kept = without(wanted, lost);
     held.set(service, kept);
     for (const claim of claimsOf(kept)) if (!holders.has(claim)) holders.set(claim, service);
     return lost.map(({ of, value, holder }) => ({
-      path: [service, ...(of === 'service' ? [] : placeOf(spec, of, value))],
-      message: `another ${of === 'service' ? 'name ' : ''}than ${holder}`,
+      path: [service, ...(of === 'service' ? [] : claimPath(spec, of, value))],
+      message: `a ${of === 'service' || of === 'name' ? 'name' : 'port'} other than ${holder}`,
     }));
   });
 }
@@ -249,7 +266,7 @@ export function taken(services: Readonly<Record<string, ServiceSpec>>) {
 const claimsOf = ({ publicNames, hostPort, workerPort }: Reach): (string | number)[] =>
   [...publicNames, hostPort, workerPort].filter((claim) => claim !== undefined);
 
-function only(held: ReadonlyMap<string, Reach>, names: readonly string[]): Map<string, Reach> {
+function pickClaims(held: ReadonlyMap<string, Reach>, names: readonly string[]): Map<string, Reach> {
   const found = new Map<string, Reach>();
   for (const name of names) {
     const reach = held.get(name);
@@ -258,7 +275,7 @@ function only(held: ReadonlyMap<string, Reach>, names: readonly string[]): Map<s
   return found;
 }
 
-function placeOf(
+function claimPath(
   { public_endpoints: all, containers }: ServiceSpec,
   of: 'name' | 'port' | 'host_port',
   value: unknown,

@@ -1,4 +1,7 @@
-/** Arguments, variables and mount paths reach a container as written. This file refuses those that cannot, and shows the rest. */
+/**
+ * Arguments, variables and mount paths reach a container as written. This file refuses those that cannot, and shows the
+ * rest.
+ */
 import { mountOf, type Container } from './attributes.ts';
 import { expandedSequences } from './expansion.ts';
 import type { ServiceSpec } from './service.ts';
@@ -15,7 +18,7 @@ const MAX_BYTES = 131_071;
 export const argumentsOf = ({ args = [] }: Pick<Container, 'args'>): readonly string[] =>
   typeof args === 'string' ? words(args) : args;
 
-/** What a service asks for that could not arrive as written. Stored services are not checked. */
+/** Finds values that could not reach a container unchanged. Stored services are not checked. */
 export function valueProblems({ containers, secrets = [] }: ServiceSpec): Problem[] {
   return [
     ...containers.flatMap((container, index) =>

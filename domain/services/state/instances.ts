@@ -13,18 +13,18 @@ export function instancesText(service: string, { first, count }: Instances): str
 export const numbersOf = ({ first, count }: Instances): number[] =>
   Array.from({ length: count }, (_, at) => first + at);
 
-/** How an instance is at one moment. */
+/** The current status of an instance. */
 export interface InstanceState {
-  /** Its number. */
+  /** The instance number. */
   readonly instance: number;
   readonly generation: number;
-  /** Empty while no node has it. */
+  /** The node's name; empty until the pod is scheduled. */
   readonly node: string;
-  /** Of its pod; empty while it has none. */
+  /** The pod's IP address; empty until it has one. */
   readonly address: string;
   /** Its containers run and pass their probes. */
   readonly healthy: boolean;
-  /** Routers are told to send requests to it. */
+  /** It is in the routing table. */
   readonly routed: boolean;
   readonly restarts: number;
   /** Why it is not healthy. */

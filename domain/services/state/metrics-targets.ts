@@ -1,10 +1,10 @@
-/** Whom Prometheus asks for the metrics of a zone's services: `monitoring_endpoints`, as its `http_sd` and `file_sd` read them. */
+/** Turns the `monitoring_endpoints` of a zone's services into Prometheus targets, in `http_sd` and `file_sd` format. */
 import { numbersOf } from './instances.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 
 /** https://prometheus.io/docs/prometheus/latest/http_sd/ */
 export interface TargetGroup {
-  /** Names that the zone's machines and pods know: `7.web.zone.local:9100`. */
+  /** Names that resolve inside the zone, such as `7.web.zone.local:9100`. */
   readonly targets: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
 }
@@ -23,17 +23,17 @@ interface Zone {
   >;
 }
 
-/** Whether it takes more than what was written down. */
+/** True if any endpoint is `dynamic`, so that the targets depend on the routing table as well as the record. */
 export const followsInstances = ({ recorded }: Zone): boolean =>
   Object.values(recorded).some(({ spec }) =>
     spec.monitoring_endpoints.some(({ type }) => type === 'dynamic'),
   );
 
 /**
- * `static`, and without a type, all instances that there are to be, so that one that is not there is missed; `dynamic`
- * those that serve.
+ * A `static` endpoint, the default, targets every recorded instance, so a missing one shows as down. A `dynamic`
+ * endpoint targets only the instances that are serving.
  *
- * @param routed what serves of each service, by instance number
+ * @param routed the serving instances of each service, by instance number
  */
 export const targetsOf = (
   { zone, recorded }: Zone,

@@ -18,28 +18,28 @@ export const generationSchema = z.object({
 });
 export type Generation = z.output<typeof generationSchema>;
 
-/** What a record keeps of generations that were looked up: nothing of what holds for a moment only. */
+/** Reduces observed generations to the fields that are recorded, without their current status. */
 export const generationsOf = (found: readonly Generation[]): Generation[] =>
   found.map(({ generation, version, first, count }) => ({ generation, version, first, count }));
 
-/** What runs of a service and how it is reached, by the record or as it was found. */
+/** A service's generations and definition, as recorded or as observed. */
 export interface Running {
   readonly generations: readonly Generation[];
   readonly definition?: ServiceDefinition | undefined;
-  /** What the zone's border knows of `services.yml` beyond what all do; absent where it was not asked. */
+  /** The newer attributes of `services.yml` that the zone's border supports; absent if it was not queried. */
   readonly known?: readonly string[] | undefined;
 }
 
 const recordedSchema = z.object({
-  /** As it was applied last. */
+  /** The specification that was applied last. */
   spec: serviceSchema,
   version: z.string(),
   definition: definitionSchema,
-  /** Absent where an earlier version left it to chance. */
+  /** Absent if an earlier release left the placement to the scheduler. */
   placement: placementSchema.optional(),
-  /** What runs, the oldest first; two while a roll is on its way or was left half-way. */
+  /** The running generations, oldest first. There are two during a roll, or after an incomplete one. */
   generations: z.array(generationSchema),
-  /** Those of the older ones, where they had any: an instance may have to move, or come back. */
+  /** The credentials of older generations, whose instances may still be rescheduled or rolled back to. */
   formerCredentials: z.array(z.array(credential)).optional(),
   formerSecrets: z.array(secret).optional(),
   operation: z.string(),
@@ -47,7 +47,7 @@ const recordedSchema = z.object({
 });
 export type RecordedService = z.output<typeof recordedSchema>;
 
-/** Credentials of all that may run of a service, those that it was specified with last first. */
+/** The distinct credentials of all generations that may run, starting with the latest specification's. */
 export const credentialsOf = ({
   spec,
   formerCredentials = [],
@@ -56,7 +56,7 @@ export const credentialsOf = ({
     (one, at, all) => one.length > 0 && all.findIndex((other) => isSame(one, other)) === at,
   );
 
-/** The same of their secrets, each value once. */
+/** The distinct secret versions of all generations that may run. */
 export const secretsOf = ({
   spec,
   formerSecrets = [],
@@ -70,7 +70,7 @@ export const secretsOf = ({
 export const servicesRecordSchema = z.object({
   format: z.literal(1),
   zone: z.string(),
-  /** Of the zone's manifest: a zone that is made anew under its old name has no services. */
+  /** The creation time in the zone manifest. A new zone with the same name starts without services. */
   zoneCreatedAt: z.string(),
   updatedAt: z.iso.datetime(),
   services: z.record(z.string(), recordedSchema),

@@ -4,16 +4,16 @@ import type { OAuth2Client } from '../spec/oauth2.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 
 /**
- * The same services with the versions of their OAuth 2.0 clients: that which a service has, where it is declared alike, else one
- * that there never was. A client that was removed and comes back has another secret.
+ * Sets the version of each OAuth 2.0 client. An unchanged client keeps its version, and any other gets a new one. A
+ * client that is removed and added again therefore gets a new secret.
  */
-export const withRegistrations = (ground: ZoneState, services: ServicesSpec): ServicesSpec =>
+export const withRegistrations = (zoneState: ZoneState, services: ServicesSpec): ServicesSpec =>
   Object.fromEntries(
     Object.entries(services).map(([service, { oauth2_clients: clients, ...spec }]) => [
       service,
       clients === undefined
         ? spec
-        : { ...spec, oauth2_clients: clients.map((client) => registered(ground, service, client)) },
+        : { ...spec, oauth2_clients: clients.map((client) => registered(zoneState, service, client)) },
     ]),
   );
 
@@ -22,8 +22,8 @@ function registered(
   service: string,
   client: OAuth2Client,
 ): OAuth2Client {
-  const had = recorded[service]?.spec.oauth2_clients ?? [];
-  const same = had.find((one) => declared(one) === declared(client))?.version;
+  const existing = recorded[service]?.spec.oauth2_clients ?? [];
+  const same = existing.find((one) => declared(one) === declared(client))?.version;
   const place = { zone, zoneCreatedAt, recordedAt, service, client: declared(client) };
   return { ...client, version: same ?? sha256Hex(canonicalJson(place)).slice(0, 12) };
 }

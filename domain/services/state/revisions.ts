@@ -1,4 +1,4 @@
-/** What a service was told to be, one time after the other: to look at, and to go back to. */
+/** The revision history of a service's specification, for display and for rollbacks. */
 import { z } from 'zod';
 import { isSame } from '../../same.ts';
 import { serviceSchema } from '../spec/service.ts';
@@ -8,7 +8,7 @@ const revisionSchema = z.object({
   revision: z.number().int().min(1),
   spec: serviceSchema,
   version: z.string(),
-  /** Who had the operation done that brought it about, and why. */
+  /** Who started the operation that applied it, and why. */
   actor: z.string(),
   reason: z.string(),
   operation: z.string(),
@@ -16,10 +16,10 @@ const revisionSchema = z.object({
 });
 export type Revision = z.output<typeof revisionSchema>;
 
-/** `zones/<zone>/revisions/<service>.json`; it outlives the service, so that one that was removed can come back. */
+/** `zones/<zone>/revisions/<service>.json`. It outlives the service, so that a removed service can be restored. */
 export const revisionsSchema = z.object({
   format: z.literal(1),
-  /** Of the zone's manifest: a zone that is made anew under its old name has other services. */
+  /** The creation time in the zone manifest. A new zone with the same name starts a new history. */
   zoneCreatedAt: z.string(),
   /** The oldest first. */
   revisions: z.array(revisionSchema),
@@ -30,20 +30,20 @@ export type Revisions = z.output<typeof revisionsSchema>;
 export const revisionsKey = (zone: string, service: string): string =>
   `zones/${zone}/revisions/${service}.json`;
 
-/** How many are kept of a service. */
-const MOST = 30;
+/** The number of revisions kept per service. */
+const MAX_REVISIONS = 30;
 
 export const currentRevisions = (
   zoneCreatedAt: string,
   stored: Revisions | undefined,
 ): readonly Revision[] => (stored?.zoneCreatedAt === zoneCreatedAt ? stored.revisions : []);
 
-/** The same with another one; as they are where the last one says the same, so that a repeat adds nothing. */
+/** Appends a revision, unless the last one has the same specification. This makes retries idempotent. */
 export function withRevision(
   revisions: readonly Revision[],
   next: Omit<Revision, 'revision'>,
 ): readonly Revision[] {
   const last = revisions.at(-1);
   if (last && isSame(last.spec, next.spec)) return revisions;
-  return [...revisions, { revision: (last?.revision ?? 0) + 1, ...next }].slice(-MOST);
+  return [...revisions, { revision: (last?.revision ?? 0) + 1, ...next }].slice(-MAX_REVISIONS);
 }

@@ -1,4 +1,4 @@
-/** Values of secrets as the zone store keeps them, and which of them a service gets. */
+/** The versions of secrets in the zone store, and which version a service gets. */
 import { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../../errors.ts';
 import { nearestWord } from '../../text/spelling.ts';
@@ -11,7 +11,7 @@ const valueSchema = z.object({
   version: secretVersion,
   setAt: z.iso.datetime(),
   setBy: z.string(),
-  /** As KMS sealed it for this very object: whoever reads the store reads nothing. */
+  /** The KMS ciphertext, bound to this object's key. Read access to the zone store does not reveal the value. */
   sealed: z.base64(),
 });
 export type SealedValue = z.output<typeof valueSchema>;
@@ -28,24 +28,24 @@ export type StoredSecret = z.output<typeof storedSecretSchema>;
 export const SECRETS_FOLDER = 'secrets/';
 export const secretKey = (name: string): string => `${SECRETS_FOLDER}${name}.json`;
 
-/** Names of the secrets that lie under these keys. */
+/** The names of the secrets that are stored under these object keys. */
 export const secretsAmong = (keys: readonly string[]): string[] =>
   keys
     .map((key) => key.slice(SECRETS_FOLDER.length, -'.json'.length))
     .filter((name) => secretName.safeParse(name).success);
 
-/** What a secret is sealed for: elsewhere it does not open. */
+/** The encryption context of a secret. A ciphertext that is copied to another object cannot be decrypted. */
 export const secretPlace = (bucket: string, name: string): string => `${bucket}/${secretKey(name)}`;
 
-/** As KMS seals by itself, bytes. */
+/** The largest plaintext that KMS encrypts directly. */
 export const MOST_BYTES = 4_096;
 
-/** For who wants to go back. */
-const KEPT = 10;
+/** The number of recent versions that are kept for rollbacks. */
+const KEPT_VERSIONS = 10;
 
 /**
- * The latest values, and those in use however old they are: instances that run keep the value that they began with, and
- * ask for it again after a reboot or on another node.
+ * Adds a version and drops old ones. A version in use is kept regardless of age, because running instances request it
+ * again after a reboot or on another node.
  */
 export const withValue = (
   stored: StoredSecret | undefined,
@@ -56,18 +56,18 @@ export const withValue = (
   return {
     ...stored,
     format: 1,
-    values: values.filter(({ version }, at) => at >= values.length - KEPT || inUse.has(version)),
+    values: values.filter(({ version }, at) => at >= values.length - KEPT_VERSIONS || inUse.has(version)),
   };
 };
 
-/** Versions that there are, the latest last, by the names of secrets. */
+/** The existing versions by secret name, oldest first. */
 export type KnownSecrets = Readonly<Record<string, readonly string[]>>;
 
 /**
- * The same services with the version of each of their secrets: the latest, unless one is named.
+ * Sets the version of each secret of these services: the latest, unless the file pins one.
  *
  * @param where how to name the services in messages, e.g. their file
- * @throws {InvalidInput} naming each secret or version that there is not
+ * @throws {InvalidInput} naming each secret or version that does not exist
  */
 export function withVersions(services: ServicesSpec, known: KnownSecrets, where: string): ServicesSpec {
   const issues: InputIssue[] = [];
@@ -101,18 +101,18 @@ function issueOf(
 ): InputIssue {
   const versions = versionsOf(name, known);
   if (versions !== undefined) {
-    const expected = `a version that is kept: ${versions.join(', ')}; the latest without one`;
+    const expected = `an existing version: ${versions.join(', ')}; leave it out for the latest`;
     return { path: `${path}.version`, value: version, expected };
   }
   const nearest = nearestWord(name, Object.keys(known));
   const expected =
     nearest === undefined
-      ? `a secret that exists: "zonewright secret set ${name}" makes it`
+      ? `a secret that exists: "zonewright secret set ${name}" creates it`
       : `a secret that exists; did you mean "${nearest}"?`;
   return { path, value: name, expected };
 }
 
-/** @throws {InvalidInput} for a secret of which nobody said which value it is: an approved plan would not say what runs */
+/** @throws {InvalidInput} if a secret or client has no version, because the approved plan must determine what runs */
 export function mustHaveVersions(service: string, spec: ServiceSpec): void {
   const issues = (['secrets', 'oauth2_clients'] as const).flatMap((field) =>
     (spec[field] ?? []).flatMap(({ version }, at) =>
@@ -121,7 +121,7 @@ export function mustHaveVersions(service: string, spec: ServiceSpec): void {
             {
               path: `${service}.${field}[${at}].version`,
               value: undefined,
-              expected: 'the version that is meant',
+              expected: 'an explicit version',
             },
           ]
         : [],

@@ -1,7 +1,7 @@
 import type { ZoneState } from '../plan/zone-state.ts';
 import type { ServiceDefinition } from '../kubernetes/shape.ts';
 
-/** Where a service answers from outside its zone, the address that works everywhere first. */
+/** The URLs of a service from outside its zone. The first one needs no additional DNS record. */
 export function urlsOf(
   service: string,
   { scheme, hostPort, publicNames, signIn }: ServiceDefinition,
@@ -10,7 +10,7 @@ export function urlsOf(
   const border = `border.${domain}`;
   if (scheme !== 'tcp') {
     const by = publicDomain === undefined ? 'http' : 'https';
-    // Without HTTPS names are for whoever has them lead to the borders.
+    // Without HTTPS, the user must point the public names at the borders.
     const names = [...(publicDomain === undefined ? [] : [`${service}.${publicDomain}`]), ...publicNames];
     const all = names.map((name) => `${by}://${name}/`);
     return signIn ? all : [`${by}://${border}/${service}/`, ...all];
