@@ -1,14 +1,14 @@
-/** What a plan costs a month. No part of the plan, whose hash is approved: prices change, and the plan does not. */
+/** Estimates the monthly cost of a plan. The estimate is not part of the hashed plan, because prices change. */
 import { z } from 'zod';
 import { REGION } from './aws/partitions.ts';
 import type { Kind, PlanOf } from './resources/index.ts';
 import type { Volume } from './volume.ts';
 
-/** As AWS reckons a month. */
+/** Hours per month in AWS pricing. */
 const HOURS = 730;
 
-/** A step of a plan, or what a manifest has of it. */
-interface Part {
+/** A planned step or a manifest entry. */
+interface PricedResource {
   readonly kind: Kind;
   readonly plan: unknown;
 }
@@ -16,25 +16,25 @@ interface Part {
 interface Priced {
   /** `instance`, `volume`, `NAT gateway`, … */
   readonly what: string;
-  /** `t3.medium`, `gp3 64 GiB`; absent where there is only one. */
+  /** For example `t3.medium` or `gp3 64 GiB`. Absent if the resource has no types. */
   readonly type?: string;
 }
 
 export interface CostPart extends Priced {
   readonly count: number;
-  /** Of all of them. */
+  /** Monthly cost of all `count` resources together. */
   readonly monthly: number;
 }
 
 /** In US dollars, to the cent. */
 export interface Costs {
-  /** Without what is unpriced; null where the list has the price of nothing. */
+  /** The total, excluding unpriced resources. Null if no resource has a price. */
   readonly monthly: number | null;
   readonly region: string;
-  /** The day of the prices. */
+  /** The date of the price list. */
   readonly asOf: string;
   readonly parts: readonly CostPart[];
-  /** What the list has no price of. */
+  /** Resources that are missing from the price list. */
   readonly unpriced: readonly string[];
 }
 
@@ -42,8 +42,12 @@ interface Item extends Priced {
   readonly monthly: number | undefined;
 }
 
-/** What the resources of a plan cost as long as they are there; traffic and requests come on top. */
-export function monthlyCosts(steps: readonly Part[], region: string, { asOf, regions }: PriceList): Costs {
+/** The fixed monthly cost of a plan's resources, excluding traffic and requests. */
+export function monthlyCosts(
+  steps: readonly PricedResource[],
+  region: string,
+  { asOf, regions }: PriceList,
+): Costs {
   const items = steps.flatMap((step) => itemsOf(step, regions[region] ?? {}));
   const parts = new Map<string, CostPart>();
   const unpriced = new Set<string>();
@@ -69,11 +73,11 @@ const sumOf = (parts: readonly CostPart[]): number =>
 
 const hourly = (price: number | undefined) => (price === undefined ? undefined : price * HOURS);
 
-/** What a step makes that is paid for by the time; all else is free, or paid for by use. */
-function itemsOf({ kind, plan }: Part, prices: RegionPrices): Item[] {
+/** The resources of a step that are billed by time. All others are free or billed by usage. */
+function itemsOf({ kind, plan }: PricedResource, prices: RegionPrices): Item[] {
   switch (kind) {
     case 'instance': {
-      // What earlier steps give it, such as its subnet, has no price.
+      // The cast is safe: none of these fields is an unresolved output of another step.
       const { instanceType, tenancy, root } = plan as PlanOf<'instance'>;
       const type = tenancy === undefined ? instanceType : `${instanceType} ${tenancy}`;
       return [
@@ -100,7 +104,7 @@ function itemsOf({ kind, plan }: Part, prices: RegionPrices): Item[] {
   }
 }
 
-/** One whose type is left to its image is reckoned as gp3. */
+/** A volume without a type is priced as gp3. */
 function volumeItem({ sizeGib, type = 'gp3', iops, throughput }: Volume, { volumes }: RegionPrices): Item {
   if (sizeGib === undefined) return { what: 'volume', type: 'volume of its image', monthly: undefined };
   const prices = volumes?.[type];
@@ -112,7 +116,7 @@ function volumeItem({ sizeGib, type = 'gp3', iops, throughput }: Volume, { volum
   };
 }
 
-/** Each rate holds from where it begins to where the next one does. */
+/** The cost of an amount under tiered pricing. Each rate applies from its threshold to the next one. */
 const above = (amount = 0, rates: Rates): number =>
   rates
     .toSorted((one, other) => one.above - other.above)
@@ -121,9 +125,9 @@ const above = (amount = 0, rates: Rates): number =>
       return sum + Math.max(0, to - from) * price;
     }, 0);
 
-/** In one line: `about $126 a month: 3 instances $76, …`. */
+/** A one-line summary: `about $126 a month: 3 instances $76, …`. */
 export function costsText({ monthly, region, asOf, parts, unpriced }: Costs): string {
-  if (monthly === null) return `unknown: the price list of ${asOf} has none for ${region}`;
+  if (monthly === null) return `unknown: the price list of ${asOf} has no prices for ${region}`;
   const kinds = [...new Set(parts.map(({ what }) => what))].map((what) => {
     const own = parts.filter((part) => part.what === what);
     return { what, count: own.reduce((sum, { count }) => sum + count, 0), cost: sumOf(own) };
@@ -132,22 +136,25 @@ export function costsText({ monthly, region, asOf, parts, unpriced }: Costs): st
     .toSorted((one, other) => other.cost - one.cost)
     .map(({ what, count, cost }) => `${count} ${what}${count === 1 ? '' : 's'} ${dollars(cost)}`);
   const without =
-    unpriced.length === 0 ? '' : `, without ${unpriced.join(' and ')}, whose price is not in the list`;
-  return `about ${dollars(monthly)} a month: ${each.join(', ')}${without}; traffic and requests come on top`;
+    unpriced.length === 0 ? '' : `, excluding ${unpriced.join(' and ')} (not in the price list)`;
+  return `about ${dollars(monthly)} a month: ${each.join(', ')}${without}; traffic and requests are extra`;
 }
 
 const dollars = (amount: number): string => `$${amount < 10 ? amount.toFixed(2) : Math.round(amount)}`;
 
-// A price list: what AWS asks for resources that are paid for as long as they exist. In US dollars.
+// The schema of the price list. All prices are in US dollars.
 
 const price = z.number({ error: 'a price in US dollars, e.g. 0.0416' }).min(0);
 
 const rates = z
   .array(z.strictObject({ above: z.number().min(0), price }))
-  .meta({ description: 'A month, for each one above a number of them; nothing for those below the lowest.' });
+  .meta({
+    description:
+      'Tiered monthly price per unit above each threshold. Units below the lowest threshold are free.',
+  });
 
 const volume = z.strictObject({
-  gib: price.meta({ description: 'A GiB a month.' }),
+  gib: price.meta({ description: 'Price per GiB and month.' }),
   iops: rates,
   throughput: rates,
 });
@@ -156,17 +163,22 @@ const region = z
   .strictObject({
     instances: z
       .record(z.string(), price)
-      .meta({ description: 'An hour, by instance type; "m6i.large dedicated" for that tenancy.' }),
+      .meta({
+        description:
+          'Hourly price by instance type. For dedicated instances, use a key like "m6i.large dedicated".',
+      }),
     volumes: z.strictObject({ gp3: volume, io2: volume }).partial(),
-    natGateway: price.meta({ description: 'An hour.' }),
-    loadBalancer: price.meta({ description: 'An hour of a network load balancer, without its addresses.' }),
-    publicAddress: price.meta({ description: 'An hour of a public IPv4 address.' }),
-    hostedZone: price.meta({ description: 'A month.' }),
+    natGateway: price.meta({ description: 'Hourly price of a NAT gateway.' }),
+    loadBalancer: price.meta({
+      description: 'Hourly price of a Network Load Balancer, excluding its public addresses.',
+    }),
+    publicAddress: price.meta({ description: 'Hourly price of a public IPv4 address.' }),
+    hostedZone: price.meta({ description: 'Monthly price of a hosted zone.' }),
   })
   .partial();
 
 export const priceListSchema = z.strictObject({
-  asOf: z.iso.date('a date, e.g. "2026-01-19"').meta({ description: 'The day of these prices.' }),
+  asOf: z.iso.date('a date, e.g. "2026-01-19"').meta({ description: 'The date of these prices.' }),
   regions: z.record(z.string().regex(REGION, 'an AWS region, e.g. "eu-central-1"'), region),
 });
 

@@ -1,48 +1,55 @@
-/** Workers that are not EC2's: in a network that is connected to the VPC, joined by a script with a token that works once. */
+/** Hosts: worker nodes outside EC2, in a network connected to the VPC. They join by a script with a one-time token. */
 import { z } from 'zod';
 import { privateRange, proxy, text } from './zone/spec/fields.ts';
 
 export const hostsSchema = z
   .strictObject({
     cidr: privateRange(8, 32, '192.168.10.0/24').meta({
-      description: 'Their addresses: it is let in wherever workers are.',
+      description: 'Private CIDR block of the hosts. It gets the same security group access as worker nodes.',
     }),
-    proxy: proxy.optional().meta({ description: 'By which they get packages and images of containers.' }),
+    proxy: proxy
+      .optional()
+      .meta({
+        description: 'HTTP proxy that hosts use to download packages and container images. Default: none.',
+      }),
     packages: z
       .array(text(/^[a-z0-9][a-z0-9+.-]+$/, 'the name of a Debian package'))
       .max(100)
       .default([])
-      .meta({ description: 'Beside those of the recipe.' }),
+      .meta({ description: 'Debian packages to install in addition to those of the recipe. Default: none.' }),
   })
   .optional()
-  .meta({ description: 'Lets hosts that are not EC2 join as workers: "zonewright node join-script".' });
+  .meta({
+    description:
+      'Lets machines outside EC2 join as worker nodes with "zonewright node join-script". Default: off.',
+  });
 
-/** It stands wherever the id of an instance does, and none of those has sixteen digits. */
+/** A host id is used in place of an instance id. It has 16 hex digits, which no EC2 instance id has. */
 export const HOST_ID = { prefix: 'i-ffff', digits: 12 };
 export const isHost = (id = ''): boolean =>
   new RegExp(`^${HOST_ID.prefix}[0-9a-f]{${HOST_ID.digits}}$`).test(id);
 
-/** What stands for them where an instance has a type and an availability zone. */
+/** Placeholders for the instance type and availability zone of a host. */
 export const OUTSIDE = { instanceType: 'host', availabilityZone: 'outside' } as const;
 
 export const hostSchema = z.strictObject({
   id: z.string().refine(isHost, { error: 'the id of a host' }),
   address: z.ipv4('an IPv4 address'),
-  /** By which the VPC reaches it, and its pods. */
+  /** The route target through which the VPC reaches the host and its pods. */
   via: text(
     /^(tgw|vgw|eni)-[0-9a-f]+$/,
     'the id of a transit gateway, a virtual private gateway or a network interface',
   ),
-  /** The token itself is in the script only. */
+  /** Only the join script contains the token itself. */
   tokenSha256: z.string().length(64),
   expiresAt: z.iso.datetime(),
 });
 export type Host = z.output<typeof hostSchema>;
 
-/** As the zone store has it, with the prefix that borders open to the host. */
+/** A host's invitation in the zone store. `prefix` is the part of the store that borders let the host access. */
 export const invitationSchema = hostSchema.omit({ via: true }).extend({ prefix: z.string() });
 
-/** @returns where its invitation lies, and the hash of the secret for which it has given its token */
+/** Zone store keys of a host. `claim` holds the hash of the secret that the host registered with its token. */
 export function hostKeys(zone: string, id: string) {
   const folder = `zones/${zone}/hosts/${id}/`;
   return { folder, invitation: `${folder}invitation`, claim: `${folder}claim` };

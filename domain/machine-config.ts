@@ -8,12 +8,12 @@ import { parseStored, readStored } from './store/formats.ts';
 /** Where user data puts the machine's configuration. */
 export const MACHINE_CONFIG_PATH = '/etc/zonewright/machine.json';
 
-/** Folders of /srv that may have disks of their own. */
+/** Directories under /srv that can be backed by separate disks. */
 export const DISKS = ['data', 'scratch'] as const;
 
 /**
- * What a machine is told about itself and its zone: `machine.json`, written by user data. It holds no secret; what is
- * secret is made on the machine. What the machine can ask EC2 for (ids, addresses) is not in it.
+ * `machine.json`: the configuration of a machine and its zone, written by user data. It contains no secrets, which are
+ * generated on the machine, and nothing that instance metadata provides, such as ids and addresses.
  */
 const common = z.strictObject({
   zone: z.string().min(1),
@@ -23,35 +23,35 @@ const common = z.strictObject({
   role: z.enum(ROLES),
   slot: z.number().int().min(0),
   region: z.string().min(1),
-  /** Zone store; `storePrefix` is empty or ends with a slash. */
+  /** The zone store. `storePrefix` is empty or ends with a slash. */
   bucket: z.string().min(3),
   storePrefix: z
     .string()
     .regex(/^$|\/$/, 'nothing, or a prefix that ends with a slash')
     .default(''),
   disks: z.array(z.enum(DISKS)).optional(),
-  /** Of a host that is not EC2: what an instance would ask for. */
+  /** For a host outside EC2: the values that an instance would read from instance metadata. */
   host: z.strictObject({ id: z.string(), address: z.ipv4(), vpcCidrs: z.array(z.cidrv4()) }).optional(),
   cluster: z.strictObject({
     podCidr: z.cidrv4(),
     serviceCidr: z.cidrv4(),
-    /** This node's share of the pod range; workers have one. */
+    /** This node's pod CIDR. Only for worker nodes. */
     nodePodCidr: z.cidrv4().optional(),
-    /** Addresses of the director slots in their order, whether a director lives there or not. */
+    /** The addresses of all director slots in order, including empty slots. */
     directors: z.array(z.ipv4()).min(1),
-    /** Addresses of the borders, which know the zone's names; none from earlier versions. */
+    /** The addresses of the borders, which are the zone's DNS servers. Earlier versions wrote none. */
     borders: z.array(z.ipv4()).default([]),
-    /** Where this machine reaches the API: `https://127.0.0.1:6443`, its own server or its proxy. */
+    /** The API server URL for this machine: `https://127.0.0.1:6443`, which is its own server or a local proxy. */
     apiEndpoint: z.url({ protocol: /^https$/, error: 'an https URL' }),
     etcd: z.strictObject({
-      /** As etcd wants it: `director-0=https://10.0.0.4:2380,…`. */
+      /** The value of etcd's `--initial-cluster`: `director-0=https://10.0.0.4:2380,…`. */
       initialCluster: z.string().min(1),
       /** `new` for the first members, `existing` for one that joins. */
       initialState: z.enum(['new', 'existing']).default('new'),
       token: z.string().min(1),
-      /** This one and that of discovery lie on a volume that outlives the machine, and is attached once it runs. */
+      /** Both etcd clusters keep their data on a separate volume, which is attached after the instance starts. */
       ownVolume: z.boolean().optional(),
-      /** For a first member that begins with a snapshot: what it shall find in its own prefix. */
+      /** For a restore: the checksum of the snapshot that the first member will find in its zone store prefix. */
       restore: z
         .strictObject({
           sha256: z.string().regex(/^[0-9a-f]{64}$/),
@@ -60,12 +60,12 @@ const common = z.strictObject({
       /** Client URLs of all members. */
       endpoints: z.array(z.url()).min(1),
     }),
-    /** The etcd of presence and services, beside that of Kubernetes; ports 2389 and 2390. */
+    /** The discovery etcd, a second cluster for machine and service registrations. It uses ports 2389 and 2390. */
     discovery: z.strictObject({
       initialCluster: z.string().min(1),
       initialState: z.enum(['new', 'existing']).default('new'),
       token: z.string().min(1),
-      /** Client URLs of all slots, whether a director lives there or not. */
+      /** Client URLs of all director slots, including empty slots. */
       endpoints: z.array(z.url()).min(1),
     }),
     dnsIp: z.ipv4(),
@@ -73,7 +73,7 @@ const common = z.strictObject({
   }),
 });
 
-/** With what single agents are told, each under a key of its own. */
+/** The common configuration plus one optional section for each agent that has settings. */
 export const machineConfigSchemaOf = (agents: Agents) =>
   common.extend(
     Object.fromEntries(
@@ -86,15 +86,19 @@ export const machineConfigSchema = machineConfigSchemaOf(AGENTS);
 export type MachineConfig = z.output<typeof machineConfigSchema>;
 export type MachineConfigInput = z.input<typeof machineConfigSchema>;
 
-/** @param text of the file `MACHINE_CONFIG_PATH`, which a newer release may have written */
+/** @param text the content of `MACHINE_CONFIG_PATH`, which a newer release may have written */
 export const parseMachineConfig = (text: string): MachineConfig =>
   readStored(machineConfigSchema, text, MACHINE_CONFIG_PATH);
 
-/** Whether the zone's file has asked for what this is about. */
+/** Whether the configuration has an agent's settings, that is, whether the zone file enables the feature. */
 export const isTold = (config: MachineConfig, { key }: Pick<AgentSettings, 'key'>): boolean =>
   Object.hasOwn(config, key);
 
-/** What this machine's configuration says to one of its agents. @throws {InvalidInput} when that is nothing */
+/**
+ * Reads an agent's settings from the machine's configuration.
+ *
+ * @throws {InvalidInput} if they are missing
+ */
 export const settingsIn = <S extends z.ZodType>(config: MachineConfig, { key, schema }: AgentSettings<S>) =>
   parseStored(
     schema,
@@ -102,15 +106,15 @@ export const settingsIn = <S extends z.ZodType>(config: MachineConfig, { key, sc
     `"${key}" of ${MACHINE_CONFIG_PATH}`,
   );
 
-/** Metadata of the snapshot that a member begins with: what is added to all revisions. */
+/** The S3 metadata key under which a snapshot carries the revision bump for its restore. */
 export const BUMP_METADATA = 'bump-revision';
 
 /** Name of an etcd member. */
 export const memberName = (slot: number): string => `director-${slot}`;
 
 /**
- * Keys of a machine in the zone store. Its prefix is what its role's policy opens to it: `${aws:userid}`, which is
- * `<role id>:<instance id>` for the credentials of an instance.
+ * A machine's keys in the zone store. Its IAM policy allows only the prefix `${aws:userid}`, which is
+ * `<role id>:<instance id>` for instance credentials.
  */
 export function machineKeys(userId: string, storePrefix = '') {
   const prefix = `${storePrefix}machines/${userId}/`;
@@ -118,11 +122,11 @@ export function machineKeys(userId: string, storePrefix = '') {
     prefix,
     phase: `${prefix}phase.json`,
     log: `${prefix}log`,
-    /** Snapshot that a first etcd member begins with. */
+    /** The snapshot that the first etcd member restores from. */
     snapshot: `${prefix}restore.db`,
     request: (profile: string) => `${prefix}csr/${profile}.pem`,
     certificates: `${prefix}certificates.json`,
-    /** Secrets of a service that runs there, sealed for this machine. */
+    /** The secrets of a service on this machine, encrypted for this machine. */
     secrets: (service: string) => `${prefix}secrets/${service}.json`,
     serviceAccountPublicKey: `${prefix}service-account.pub`,
   } as const;
@@ -138,7 +142,7 @@ export const sealedForMachineSchema = z.strictObject({
 export type SealedForMachine = z.infer<typeof sealedForMachineSchema>;
 
 /**
- * What is put back for a machine: its certificates by profile, and those of the authorities. No open keys.
+ * The signer's response to a machine: its certificates by profile, and the CA certificates. It has no unencrypted keys.
  * Agents of 0.1.0 and 0.2.0 refuse unknown keys here, `format` included, so a new key may go only to machines that ask for it.
  */
 export const machineCertificatesSchema = z.strictObject({
@@ -148,14 +152,14 @@ export const machineCertificatesSchema = z.strictObject({
     etcd: z.string(),
     'front-proxy': z.string(),
     discovery: z.string(),
-    /** Both come with `ssh`. */
+    /** Both are present if `ssh` is. */
     'ssh-hosts': z.string().optional(),
     'ssh-people': z.string().optional(),
-    /** With certificates of it. */
+    /** Present if one of the certificates was issued by this CA. */
     [SERVICES_AUTHORITY]: z.string().optional(),
   } satisfies Record<AuthorityId, z.ZodType>),
   /**
-   * What sshd needs beside the machine's own certificate, as lines of OpenSSH: that certificate in its form, and who signs people's.
+   * For sshd, in OpenSSH format: the host certificate, and the public key of the CA that signs user certificates.
    * Absent for machines of 0.1.0, which ask for no SSH certificate.
    */
   ssh: z.strictObject({ certificate: z.string(), people: z.string() }).optional(),
@@ -188,12 +192,12 @@ export const softwareSchema = z.object({
 });
 export type Software = z.infer<typeof softwareSchema>;
 
-/** What a joining machine reports in `phase.json`. Evidence for people, never a gate: the machine writes it itself. */
+/** A joining machine's progress, in `phase.json`. The machine writes it itself, so it is used only for diagnostics. */
 export const phaseReportSchema = z.object({
   phase: z.enum(JOIN_PHASES),
   since: z.iso.datetime(),
   bootId: z.string(),
-  /** What it waits for or why it failed; absent while it works. */
+  /** What the join is waiting for, or why it failed. Absent while it makes progress. */
   detail: z.string().optional(),
   /** When each phase of this boot began. */
   history: z.array(z.object({ phase: z.enum(JOIN_PHASES), at: z.iso.datetime() })),

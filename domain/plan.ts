@@ -3,18 +3,18 @@ import { ZonewrightError } from './errors.ts';
 import { resources, type Kind, type RefOf } from './resources/index.ts';
 
 /**
- * The name of a step. One that is declared with its kind, `const VPC: StepName<'vpc'> = 'network/vpc'`, lets plans use
- * only what that kind gives; of any other name only the `id` can be used, which every kind has.
+ * A step id. Declaring it with its resource kind, as in `const VPC: StepName<'vpc'> = 'network/vpc'`, lets plans refer to
+ * the typed outputs of that kind. Without a kind only `id` is available, which every kind has.
  */
 export type StepName<K extends Kind = Kind> = string & { readonly makes?: K };
 
-/** Where a plan needs what an earlier step made: `{ $from: 'network/vpc', field: 'id' }`. */
+/** A reference to an output of an earlier step: `{ $from: 'network/vpc', field: 'id' }`. */
 export interface Output<T = unknown> {
   readonly $from: string;
   readonly field: string;
-  /** Text around it; `{}` stands for the output. */
+  /** A template in which `{}` is replaced by the output. */
   readonly format?: string;
-  /** Known to the compiler only: what it will be. */
+  /** Carries the output's type for the compiler. Never set at run time. */
   readonly gives?: T;
 }
 
@@ -25,7 +25,7 @@ export type Planned<T> = T extends string | number | boolean | null | undefined
     ? readonly Planned<E>[] | (E extends string ? Output<readonly E[]> : never)
     : { readonly [P in keyof T]: Planned<T[P]> };
 
-/** One named effect of an operation: what shall exist, and what must exist before it. */
+/** One step of a plan: a resource to create, and the steps that it depends on. */
 export type PlannedStep = {
   [K in Kind]: {
     readonly step: StepName<K>;
@@ -36,18 +36,18 @@ export type PlannedStep = {
     /** Name tag, e.g. `zone03.prod.example.com-director`. */
     readonly name: string;
     readonly role?: string;
-    /** Beside those that say whose it is. */
+    /** Tags in addition to the ownership tags. */
     readonly tags?: Readonly<Record<string, string>>;
-    /** As a person reads it while it runs: "creating VPC 172.16.0.0/23". */
+    /** Progress text, e.g. "creating VPC 172.16.0.0/23". Most plans hash it, so reword it in `displayText` instead. */
     readonly summary: string;
-    /** True for what outlives the zone: adopted where it stands, left at destroy, e.g. delegation sets. */
+    /** True for a resource shared between zones, such as a delegation set. It is reused if it exists, and never destroyed. */
     readonly shared?: boolean;
-    /** True for what others of this plan need as long as they are there: undone after all other steps of the plan. */
+    /** True if the step must be undone after all other steps of the plan. */
     readonly undoneLast?: boolean;
   };
 }[Kind];
 
-/** What a step will have made: its id, or another field of what identifies it. */
+/** Refers to a step's output: the id of its resource, or another field of its ref. */
 export function output<K extends Kind>(step: StepName<K>): Output<string>;
 export function output<K extends Kind, F extends keyof RefOf<K> & string>(
   step: StepName<K>,
@@ -73,13 +73,13 @@ export const dependenciesOf = (step: PlannedStep): string[] => [
   ...new Set([...(step.after ?? []), ...outputsUsed(step.plan).map(({ $from }) => $from)]),
 ];
 
-/** What steps made, by their names. */
+/** The refs of finished steps, by step id. */
 export type Refs = ReadonlyMap<string, Readonly<Record<string, unknown>> & { readonly id: string }>;
 
 /**
- * What a step made: its id, or another field of what identifies it.
+ * Reads a finished step's output: the id of its resource, or another field of its ref.
  *
- * @throws {ZonewrightError} when the step is not done, or has made no such thing
+ * @throws {ZonewrightError} if the step has not finished, or its ref has no such field
  */
 export function mustRef<K extends Kind>(refs: Refs, step: StepName<K>): string;
 export function mustRef<K extends Kind, F extends keyof RefOf<K> & string>(
@@ -90,7 +90,10 @@ export function mustRef<K extends Kind, F extends keyof RefOf<K> & string>(
 export function mustRef(refs: Refs, step: string, field = 'id'): unknown {
   const found = refs.get(step)?.[field];
   if (found !== undefined) return found;
-  throw new ZonewrightError('GateFailed', `Cannot use "${field}" of step "${step}": it has none`);
+  throw new ZonewrightError(
+    'GateFailed',
+    `Cannot use "${field}" of step "${step}": the step has no such output`,
+  );
 }
 
 /** Replaces each output by what the earlier step returned. */
@@ -107,9 +110,9 @@ export function resolveOutputs(value: unknown, refs: Refs): unknown {
 }
 
 /**
- * The plan's steps as layers: each layer needs only earlier ones, and the outputs in `known`.
+ * Sorts steps into layers. Each layer depends only on earlier layers and on the finished steps in `known`.
  *
- * @throws {ZonewrightError} when a step is named twice, needs an unknown step, or steps need each other
+ * @throws {ZonewrightError} for a duplicate step id, an unknown dependency, or a dependency cycle
  */
 export function layersOf(
   steps: readonly PlannedStep[],
@@ -143,10 +146,10 @@ export function layersOf(
 }
 
 /**
- * Refuses a plan that could not be carried out to its end; called before anybody approves it.
+ * Validates a plan's dependencies before it is shown for approval.
  *
- * @param refs what the plan uses that is there already
- * @throws {ZonewrightError} when a step needs one that is not there, or a field that its kind does not have
+ * @param refs the existing resources that the plan uses
+ * @throws {ZonewrightError} if a step refers to an unknown step, or to an output that its kind does not have
  */
 export function mustFit(steps: readonly PlannedStep[], refs: Refs = new Map()): void {
   layersOf(steps, new Set(refs.keys()));
@@ -157,7 +160,7 @@ export function mustFit(steps: readonly PlannedStep[], refs: Refs = new Map()): 
       const has =
         kind === undefined ? refs.get($from)?.[field] !== undefined : field in resources[kind].ref.shape;
       if (has) continue;
-      const what = kind === undefined ? 'what is there' : `its kind "${kind}"`;
+      const what = kind === undefined ? 'the existing resource' : `its kind "${kind}"`;
       throw new ZonewrightError(
         'GateFailed',
         `Cannot plan step "${step}": it uses "${field}" of step "${$from}", which ${what} does not have`,

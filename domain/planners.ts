@@ -1,5 +1,5 @@
 /**
- * From an operation's input to its plan. Whoever shows a plan and the activity that makes the one which is carried out
+ * Maps each operation's input to its plan. The client that shows a plan and the activity that computes the plan to run
  * call the same functions with the same documents.
  */
 import { bakePrefix, recipeKey } from './image/archive.ts';
@@ -29,39 +29,39 @@ import { planUpdate, updateOutline } from './zone/operations/update.ts';
 import { planUpgrade } from './upgrade.ts';
 import { hasWaves, inWaves } from './zone/operations/waves.ts';
 
-interface Baked {
+interface BakeInfo {
   readonly bakeId: string;
   readonly region: string;
   readonly bucket: string;
   readonly digest: string;
 }
 
-/** Renders what machines are told when they boot; lives in `machine/`, which `domain/` does not import. */
+/** Renders user data for each kind of machine. Injected, because `domain/` must not import `machine/`. */
 export interface UserData {
   readonly node: UserDataOf;
-  readonly builder: (baked: Baked & { readonly archiveSha256: string }) => string;
-  readonly tester: (baked: Baked) => string;
+  readonly builder: (baked: BakeInfo & { readonly archiveSha256: string }) => string;
+  readonly tester: (baked: BakeInfo) => string;
 }
 
-/** Documents of the zone store that plans are made from. */
+/** Reads the stored documents and DNS records that plans are computed from. */
 export interface PlanSources {
   readonly manifest: (zone: string) => Promise<ZoneManifest>;
-  /** With revisions that the zone's etcd is known to have had. */
+  /** A backup, with the revisions that the zone's etcd is known to have reached. */
   readonly backup: (zone: string, backup: string) => Promise<Backup & { readonly seen: readonly string[] }>;
-  /** What a zone has, and the services that lie under a hash. */
+  /** The zone's current state, as needed to plan services. */
   readonly ground: (zone: string) => Promise<ZoneState>;
   readonly services: (digest: string) => Promise<ServicesSpec>;
   /** Record sets of a hosted zone. */
   readonly recordSets: (hostedZoneId: string) => Promise<readonly RecordSetSeen[]>;
 }
 
-/** What a planner works with besides the input. */
+/** The dependencies of a planner. */
 export interface PlanMeans {
   readonly userData: UserData;
   readonly sources: PlanSources;
 }
 
-/** What runs is known to machines of the zone only: it is looked up before, and given with the input. */
+/** Only the zone can tell what is running, so the caller looks that up first and passes it with the input. */
 type RollInput = Pick<
   InputOf<'RollingServiceUpdate'>,
   'zone' | 'service' | 'spec' | 'options' | 'restart' | 'approvedPlan'
@@ -112,10 +112,10 @@ export const planners = {
     planMigration(await sources.manifest(zone), request, userData.node),
 
   UpgradeZone: async ({ zone, ...request }: InputOf<'UpgradeZone'>, { userData, sources }: PlanMeans) => {
-    const [manifest, ground] = [await sources.manifest(zone), await sources.ground(zone)];
+    const [manifest, zoneState] = [await sources.manifest(zone), await sources.ground(zone)];
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await sources.recordSets(hostedZoneId);
-    return planUpgrade({ manifest, ground, sets }, request, userData.node);
+    return planUpgrade({ manifest, ground: zoneState, sets }, request, userData.node);
   },
 
   NodeJoin: async ({ zone, ...request }: InputOf<'NodeJoin'>, { userData, sources }: PlanMeans) =>
@@ -138,20 +138,20 @@ export const planners = {
     return { ...planRestore(await sources.manifest(zone), found, userData.node), seen };
   },
 
-  RollingServiceUpdate: async ({ running, ...wish }: RollInput, { sources }: PlanMeans) => {
-    const ground = await sources.ground(wish.zone);
+  RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlanMeans) => {
+    const zoneState = await sources.ground(request.zone);
     return planWithPrintedOptions(
-      wish,
-      (options) => mustChange(changeRequest(ground, { ...wish, options }, running)),
+      request,
+      (options) => mustChange(changeRequest(zoneState, { ...request, options }, running)),
       ({ spec }) => [spec],
     );
   },
 
-  ApplyServices: async ({ zone, services: digest, ...wish }: ApplyInput, { sources }: PlanMeans) => {
-    const [ground, services] = [await sources.ground(zone), await sources.services(digest)];
+  ApplyServices: async ({ zone, services: digest, ...request }: ApplyInput, { sources }: PlanMeans) => {
+    const [zoneState, services] = [await sources.ground(zone), await sources.services(digest)];
     const plan = planWithPrintedOptions(
-      wish,
-      (options) => planApply({ ground, services, ...wish, options }),
+      request,
+      (options) => planApply({ ground: zoneState, services, ...request, options }),
       ({ rolls, adjustments }) => [...rolls, ...adjustments].map(({ spec }) => spec),
     );
     return { ...plan, outline: outlineOf(plan) };

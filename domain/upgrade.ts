@@ -20,47 +20,47 @@ import type { ZoneSpec } from './zone/spec/spec.ts';
 import { dataVolumeStep } from './zone/steps/slot-steps.ts';
 
 export interface UpgradeRequest {
-  /** What the zone is to be that takes the place of the other. */
+  /** The spec of the new zone. */
   readonly spec: ZoneSpec;
   readonly facts: ZoneFacts;
-  /** Names that follow the promoted zone beside the wildcard of the environment. */
+  /** Names to point at the new zone in addition to the environment's wildcard. */
   readonly names: readonly string[];
-  /** How long the new zone has to serve before the old one may go, milliseconds. */
+  /** How long the new zone must serve before the old one is destroyed, in milliseconds. */
   readonly soakMs: number;
 }
 
-/** How one zone takes the place of another. Plain JSON. */
+/** The replacement of one zone by a new one. Plain JSON. */
 export interface UpgradePlan {
   readonly zone: string;
   readonly to: string;
   readonly domain: string;
-  /** Hash of the plan by which the new zone is created. */
+  /** Hash of the plan that creates the new zone. */
   readonly creation: string;
-  /** Names of the services that it is given. */
+  /** Names of the services to copy to the new zone. */
   readonly services: readonly string[];
-  /** Names of the environment that are led to it: none where they do not lead to the old one, or are kept elsewhere. */
+  /** DNS names to point at the new zone. Empty if they do not point at the old zone, or are hosted in another account. */
   readonly names: readonly string[];
   readonly soakMs: number;
-  /** What an approval is given for. */
+  /** Identifies the plan for approval. */
   readonly hash: string;
 }
 
-/** What a plan is made from besides what is asked for. */
+/** The current state that an upgrade is planned from. */
 export interface UpgradeState {
   readonly manifest: ZoneManifest;
   readonly ground: Pick<ZoneState, 'recorded'>;
-  /** Record sets of the environment's hosted zone; none where that is in another account. */
+  /** Record sets of the environment's hosted zone. Empty if it is in another account. */
   readonly sets: readonly RecordSetSeen[];
 }
 
 /**
- * Plans how a zone takes the place of another, down to whether it can run the services of that one.
+ * Plans the replacement of a zone by a new one, and checks that the new zone can run all its services.
  *
- * @throws {ZonewrightError} `Conflict` where the old one is not active, or its names cannot be moved; `InvalidInput` where
- *   the new one could not run a service
+ * @throws {ZonewrightError} `Conflict` if the old zone is not active or its DNS records cannot be moved; `InvalidInput` if
+ *   the new zone could not run a service
  */
 export function planUpgrade(
-  { manifest, ground, sets }: UpgradeState,
+  { manifest, ground: zoneState, sets }: UpgradeState,
   { spec, facts, names, soakMs }: UpgradeRequest,
   userDataOf: UserDataOf,
 ): UpgradePlan {
@@ -70,36 +70,36 @@ export function planUpgrade(
   if (next.zone === zone)
     throw new ZonewrightError(
       'Conflict',
-      `Cannot upgrade zone "${zone}" by itself: the new one needs a number of its own`,
+      `Cannot upgrade zone "${zone}" to itself: the new zone needs a different number`,
     );
   mustLoseNothing(manifest);
-  const services = specsOf(ground);
-  mustRun(next, spec, facts, services);
+  const services = specsOf(zoneState);
+  mustRunServices(next, spec, facts, services);
   const plan = {
     zone,
     to: next.zone,
     domain: next.domain,
     creation: next.hash,
     services: Object.keys(services).toSorted(),
-    names: ledTo(manifest, names, sets),
+    names: namesToMove(manifest, names, sets),
     soakMs,
   };
   return { ...plan, hash: sha256Hex(canonicalJson({ upgrade: plan })) };
 }
 
-/** @throws {ZonewrightError} `Conflict` where the zone has data that would go with it, or hosts that the next would lack */
+/** @throws {ZonewrightError} `Conflict` if the zone has data volumes or hosts, which the new zone would not get */
 function mustLoseNothing({ zone, made }: ZoneManifest): void {
   const kept = made.filter(
     ({ kind, step }) => kind === 'host' || step === dataVolumeStep(step.split('/')[1] ?? ''),
   );
   if (kept.length === 0) return;
-  const why = `nothing takes the data volumes and hosts along: ${machineNames({ made: kept }).join(', ')}`;
-  const how = 'create the next zone, move them, then promote it and destroy this one';
+  const why = `an upgrade does not move data volumes or hosts: ${machineNames({ made: kept }).join(', ')}`;
+  const how = 'create the new zone, move them, then promote it and destroy this one';
   throw new ZonewrightError('Conflict', `Cannot upgrade zone "${zone}": ${why}; ${how}`);
 }
 
-/** Whoever has other groups of nodes, or no certificates, may not be able to run all. @throws {InvalidInput} */
-function mustRun(plan: ZonePlan, spec: ZoneSpec, facts: ZoneFacts, services: ServicesSpec): void {
+/** @throws {InvalidInput} if the new zone cannot run a service, e.g. because it lacks a scheduling group or HTTPS */
+function mustRunServices(plan: ZonePlan, spec: ZoneSpec, facts: ZoneFacts, services: ServicesSpec): void {
   const made = plan.steps.map((step): ManifestEntry => {
     const owner = {
       environment: plan.environment,
@@ -110,21 +110,25 @@ function mustRun(plan: ZonePlan, spec: ZoneSpec, facts: ZoneFacts, services: Ser
     };
     return { step: step.step, kind: step.kind, owner, plan: step.plan, ref: { id: step.step } };
   });
-  const ground = zoneStateOf(
+  const zoneState = zoneStateOf(
     { ...newManifest(plan, spec, new Date(0).toISOString(), facts), made },
     undefined,
   );
-  planApply({ ground, services, running: {}, options: rollOptionsSchema.parse({}), prune: false });
+  planApply({ ground: zoneState, services, running: {}, options: rollOptionsSchema.parse({}), prune: false });
 }
 
-/** Names of the environment that follow a zone: all or none, since they are moved together. */
-function ledTo(manifest: ZoneManifest, names: readonly string[], sets: readonly RecordSetSeen[]): string[] {
+/** The environment's names that must move to the new zone: all or none, because they move together. */
+function namesToMove(
+  manifest: ZoneManifest,
+  names: readonly string[],
+  sets: readonly RecordSetSeen[],
+): string[] {
   if (manifest.facts?.environmentHostedZoneId === undefined) return [];
   const { from, records, before } = planPromotion(manifest, { names, withdraw: false }, sets);
   if (before.some(({ weighted }) => weighted?.identifier === manifest.zone))
     throw new ZonewrightError(
       'Conflict',
-      `Cannot upgrade zone "${manifest.zone}": it shares the names of the environment with another one; promote one of them for all before`,
+      `Cannot upgrade zone "${manifest.zone}": it shares the environment's DNS traffic with another zone; first promote one of them without --share`,
     );
   return from === manifest.zone ? records.map(({ name }) => name) : [];
 }

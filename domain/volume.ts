@@ -1,14 +1,28 @@
 import { z } from 'zod';
 import { text, wholeNumber } from './zone/spec/fields.ts';
 
-/** A volume of a machine. What is left out is as the image or EC2 has it. */
+/** EBS volume settings. Omitted fields take the default of the image or of EC2. */
 const volume = z
   .strictObject({
-    sizeGib: wholeNumber(8, 16_384).optional(),
-    type: z.enum(['gp3', 'io2'], { error: '"gp3" or "io2"' }).optional(),
-    iops: wholeNumber(100, 80_000).optional(),
-    /** MiB a second; of gp3 only. */
-    throughput: wholeNumber(125, 2_000).optional(),
+    sizeGib: wholeNumber(8, 16_384)
+      .optional()
+      .meta({
+        description:
+          'Size in GiB. Default: 16 for the root volume of a border, 32 for a director and 64 for a worker node; 20 for "etcdVolume"; 100 for "dataVolume".',
+      }),
+    type: z
+      .enum(['gp3', 'io2'], { error: '"gp3" or "io2"' })
+      .optional()
+      .meta({
+        description: 'EBS volume type. Default: the image’s type for a root volume, otherwise "gp3".',
+      }),
+    iops: wholeNumber(100, 80_000)
+      .optional()
+      .meta({ description: 'Provisioned IOPS. Required for io2. Default for gp3: 3000.' }),
+    /** In MiB/s. Only for gp3. */
+    throughput: wholeNumber(125, 2_000)
+      .optional()
+      .meta({ description: 'Throughput in MiB/s. Only for gp3. Default: 125.' }),
     kmsKey: text(
       /^(arn:aws[a-z-]*:kms:\S+|alias\/\S+|[0-9a-f-]{36})$/,
       'a KMS key: its ARN, id or alias/name',
@@ -16,27 +30,27 @@ const volume = z
       .optional()
       .meta({
         description:
-          'Encrypts it instead of the account’s key for EBS; whoever starts machines must be allowed to use it.',
+          'KMS key that encrypts the volume: an ARN, id or alias/name. The role that launches instances must be allowed to use it. Default: the account’s EBS key.',
       }),
   })
   .refine(({ type, iops }) => type !== 'io2' || iops !== undefined, {
-    error: 'a number: io2 has none by itself',
+    error: 'a number: io2 has no default IOPS',
     path: ['iops'],
   })
   .refine(({ type, throughput }) => type !== 'io2' || throughput === undefined, {
-    error: 'nothing with io2: only gp3 is given a throughput',
+    error: 'no value with io2: throughput applies only to gp3',
     path: ['throughput'],
   });
 
 export const rootVolume = volume.meta({
-  description: 'The volume that the machine boots from; never smaller than its image.',
+  description: 'The boot volume. It is always encrypted, and never smaller than the image.',
 });
 export const etcdVolume = volume.meta({
   description:
-    'A volume for etcd alone, which otherwise lies on the one that the machine boots from. It and the address of a director outlive its machine: "node replace" gives them to the next one.',
+    'A separate volume for etcd. The volume and the director’s address outlive the instance: "node replace" passes them to its replacement. Default: etcd uses the root volume.',
 });
 export const dataVolume = volume.meta({
   description:
-    'A volume at /srv/data that outlives the machine: "node replace" gives it to the next one, "node remove" deletes it.',
+    'A volume mounted at /srv/data that outlives the instance. "node replace" passes it to the replacement, and "node remove" deletes it. Default: none.',
 });
 export type Volume = z.output<typeof volume>;

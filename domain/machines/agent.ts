@@ -3,24 +3,24 @@ import type { DiscoveryUser } from '../discovery/access.ts';
 import type { AuthorityId } from '../pki/authorities.ts';
 import type { MachineRole } from '../pki/facts.ts';
 
-/** All that a zone needs to know of an agent; what is made of it takes the table as an argument. */
+/** Describes a systemd service on a zone's machines. Units, certificates and settings are derived from a table of these. */
 export interface Agent {
-  /** Machines whose join starts it; the join itself is started by every boot. */
+  /** The roles on which the join agent starts it. The join agent itself starts on every boot. */
   readonly on: readonly MachineRole[] | 'every boot';
   /** Started before etcd and Kubernetes, which need it. */
   readonly first?: true;
-  /** Module that its program begins in; absent where the program is of a package of the image. */
+  /** Its entry module. Absent if the program comes from a package in the image. */
   readonly program?: string;
   readonly unit: AgentUnit;
-  /** The system user that it runs as and that owns its keys; root without it. */
+  /** The system user that it runs as and that owns its keys. Default: root. */
   readonly user?: SystemUser;
-  /** Who it is towards the servers of the zone, by the id of the certificate that says so. */
+  /** Its certificates, by id. */
   readonly certificates?: Readonly<Record<string, (host: AgentHost) => AgentCertificate>>;
-  /** Restarted when its certificates are renewed; without it the program reads them whenever it needs them. */
+  /** It must be restarted when its certificates are renewed. By default an agent rereads them as needed. */
   readonly readsCertificatesOnce?: true;
-  /** What it is told in `machine.json`, which the machine's other agents have no use for. */
+  /** Its own section of `machine.json`. */
   readonly settings?: AgentSettings;
-  /** Started only where `machine.json` has these settings: a zone's file switches it on. */
+  /** It starts only if `machine.json` has its settings, that is, if the zone file enables it. */
   readonly onlyIfTold?: true;
 }
 
@@ -29,50 +29,50 @@ export type Agents = Readonly<Record<string, Agent>>;
 export interface AgentHost {
   readonly instanceId: string;
   readonly role: MachineRole;
-  /** A worker with a router of its own. */
+  /** True for a worker node that runs a router. */
   readonly isRouting?: boolean | undefined;
 }
 
 export interface AgentUnit {
-  /** `zonewright-<name>.service`; the agent's name without it. */
+  /** The unit is called `zonewright-<name>.service`. Default: the agent's name. */
   readonly name?: string;
   readonly description: string;
-  /** Units beside the network's that must have been started before. */
+  /** systemd `After=`, in addition to the network target. */
   readonly after?: readonly string[];
-  /** Those of them that are started with it. */
+  /** systemd `Wants=`. */
   readonly wants?: readonly string[];
   readonly type?: 'exec' | 'notify';
-  /** Lines of its section `[Service]`, but for type and user. */
+  /** Lines of the `[Service]` section, except for `Type=` and `User=`. */
   readonly service: readonly string[];
 }
 
 export interface SystemUser {
   readonly name: string;
-  /** What it is for; absent where a package makes the user. */
+  /** Absent if a package creates the user. */
   readonly description?: string;
 }
 
-/** The key is the agent's own and never leaves the machine. */
+/** A certificate of an agent. Its private key never leaves the machine. */
 export interface AgentCertificate {
   readonly authority: AuthorityId;
   readonly commonName: string;
   readonly organization?: string;
-  /** Of a server that is called by its common name; of a client without it. */
+  /** Makes it a server certificate for its common name. Default: a client certificate. */
   readonly serves?: true;
-  /** Name of its files in `/etc/zonewright/pki`; its id without it. */
+  /** Base name of its files in `/etc/zonewright/pki`. Default: the certificate's id. */
   readonly file?: string;
-  /** Where the authority is that of discovery: what this user of its etcd may do. Without it nobody is made. */
+  /** For a certificate of the discovery CA: the etcd user to create, with its permissions. Default: no user. */
   readonly user?: DiscoveryUser;
 }
 
 export interface AgentSettings<S extends z.ZodType = z.ZodType> {
   readonly key: string;
   readonly schema: S;
-  /** Nothing where it is not told. */
+  /** Derives the settings from the zone. Returns `undefined` if the agent gets none. */
   readonly of: (zone: AgentZone) => z.input<S> | undefined;
 }
 
-/** What a plan knows that agents may have to be told. */
+/** The zone settings that agent settings are derived from. */
 export interface AgentZone {
   readonly zone: string;
   readonly temporal: {
@@ -81,7 +81,7 @@ export interface AgentZone {
     readonly authority?: string | undefined;
   };
   readonly forwarding: { readonly allow: readonly string[]; readonly deny: readonly string[] };
-  /** Absent where public names are served in clear. */
+  /** Absent if public names are served over plain HTTP. */
   readonly https?:
     | {
         readonly contact: string;
@@ -92,7 +92,7 @@ export interface AgentZone {
         readonly authority?: string | undefined;
       }
     | undefined;
-  /** Absent where nobody can sign in. */
+  /** Absent if single sign-on is off. */
   readonly signIn?:
     | {
         readonly issuer: string;
@@ -102,34 +102,34 @@ export interface AgentZone {
       }
     | undefined;
   readonly monitoring?: boolean | undefined;
-  /** Hosts that are not EC2 may join. */
+  /** Hosts outside EC2 may join. */
   readonly hosts?: true;
-  /** Who is told of alerts. */
+  /** Alertmanager receivers. */
   readonly alerts?:
     readonly { readonly webhook: string; readonly severity?: string | undefined }[] | undefined;
   /** Where routers run. */
   readonly router?: 'border' | 'every-node' | undefined;
 }
 
-/** The agents that the join of such a machine starts, by name. */
+/** The agents that can run on machines of a role, with their names. */
 export const agentsOn = (role: MachineRole, agents: Agents): readonly (readonly [string, Agent])[] =>
   Object.entries(agents).filter(([, { on }]) => on !== 'every boot' && on.includes(role));
 
-/** Those of them that run on a machine of which this is known: without what its zone has not asked for. */
+/** The agents that run on a machine: those of its role, except optional ones that the zone has not enabled. */
 export const agentsOf = (
-  told: { readonly role: MachineRole },
+  config: { readonly role: MachineRole },
   agents: Agents,
 ): readonly (readonly [string, Agent])[] =>
-  agentsOn(told.role, agents).filter(
+  agentsOn(config.role, agents).filter(
     ([, { onlyIfTold, settings }]) =>
-      !onlyIfTold || (settings !== undefined && Object.hasOwn(told, settings.key)),
+      !onlyIfTold || (settings !== undefined && Object.hasOwn(config, settings.key)),
   );
 
 /** Full name of an agent's unit. */
 export const unitName = (agent: string, { unit }: Agent): string =>
   `zonewright-${unit.name ?? agent}.service`;
 
-/** What `machine.json` says to single agents of a machine. */
+/** The agent sections of `machine.json` for a role. */
 export const settingsOf = (
   role: MachineRole,
   zone: AgentZone,
@@ -137,12 +137,12 @@ export const settingsOf = (
 ): Readonly<Record<string, unknown>> =>
   Object.fromEntries(
     agentsOn(role, agents).flatMap(([, { settings }]) => {
-      const told = settings?.of(zone);
-      return settings === undefined || told === undefined ? [] : [[settings.key, told]];
+      const config = settings?.of(zone);
+      return settings === undefined || config === undefined ? [] : [[settings.key, config]];
     }),
   );
 
-/** The users of the discovery etcd that a machine's agents are, by the certificates that say so. */
+/** The discovery etcd users of a machine's agents, by certificate id. */
 export const discoveryUsers = (host: AgentHost, agents: Agents): Readonly<Record<string, DiscoveryUser>> =>
   Object.fromEntries(
     agentsOn(host.role, agents).flatMap(([, { certificates = {} }]) =>
@@ -153,6 +153,6 @@ export const discoveryUsers = (host: AgentHost, agents: Agents): Readonly<Record
     ),
   );
 
-/** How the unit of an agent runs its program, which is Node's. */
+/** The `ExecStart=` line for an agent that is a Node.js program. */
 export const node = (agent: string): string =>
   `ExecStart=/usr/local/bin/node /usr/local/lib/zonewright/agents/${agent}.mjs`;

@@ -1,17 +1,17 @@
-/** What tells people of a zone's alerts: Alertmanager on the border. */
+/** The Alertmanager agent on the border. */
 import { z } from 'zod';
 import type { Agent, AgentSettings } from './agent.ts';
 
 const receivers = z.array(
   z.strictObject({
     webhook: z.string(),
-    /** It hears of these alone. */
+    /** Limits the receiver to alerts of this severity. */
     severity: z.string().optional(),
   }),
 );
 export type AlertReceiver = z.output<typeof receivers>[number];
 
-/** Whom the zone's file names; those of the image where it names none. */
+/** The receivers from the zone file. If there are none, the image's configuration applies. */
 export const ALERTS: AgentSettings<typeof receivers> = {
   key: 'alerts',
   schema: receivers,
@@ -19,9 +19,9 @@ export const ALERTS: AgentSettings<typeof receivers> = {
 };
 
 export const ALERTS_PLACE = {
-  /** As the image has it. */
+  /** The default configuration in the image. */
   image: '/usr/share/zonewright/monitoring/alertmanager.yml',
-  /** As the join leaves it. */
+  /** The configuration that the join agent writes. */
   config: '/etc/zonewright/alertmanager.yml',
   user: 'zonewright-alerts',
 } as const;

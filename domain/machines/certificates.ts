@@ -3,7 +3,7 @@ import { agentsOf, type Agents } from './agent.ts';
 import type { AuthorityId } from '../pki/authorities.ts';
 import { addressInRange, nodeName, type MachineFacts } from '../pki/facts.ts';
 
-/** Everything a certificate says, decided before the machine asks. A signing request contributes its public key only. */
+/** The full content of a certificate, fixed in advance. A signing request contributes only its public key. */
 export interface CertificateProfile {
   readonly id: string;
   readonly authority: AuthorityId;
@@ -13,11 +13,11 @@ export interface CertificateProfile {
   readonly ipAddresses: readonly string[];
   readonly usages: readonly ('client' | 'server')[];
   readonly lifetimeDays: number;
-  /** Path on the machine without its ending: `.crt` and `.key` are added. */
+  /** Path on the machine, without the `.crt` or `.key` extension. */
   readonly path: string;
-  /** User that owns the key, which is 0600. */
+  /** The user that owns the key file, which has mode 0600. */
   readonly owner: string;
-  /** File on the machine whose presence says that the certificate has done its work and need not be renewed. */
+  /** Once this file exists on the machine, the certificate is no longer needed and is not renewed. */
   readonly neededUntil?: string;
 }
 
@@ -29,10 +29,10 @@ const KUBERNETES = '/etc/kubernetes/pki';
 const ETCD = '/etc/etcd/pki';
 const PKI = '/etc/zonewright/pki';
 
-/** Bound to `system:kubelet-api-admin`: what the API server is towards kubelets. */
+/** The group that API servers use to authenticate to kubelets. Bound to `system:kubelet-api-admin`. */
 export const API_SERVERS_GROUP = 'zonewright:apiservers';
 
-/** Written by the first director once the zone's own roles are bound. */
+/** The first director writes this file once the zone's RBAC roles are bound. */
 export const BOOTSTRAPPED_PATH = '/var/lib/zonewright/bootstrapped';
 
 /** The certificates of one machine: those of its servers, then those of its agents. */
@@ -76,7 +76,7 @@ function directorDrafts(facts: MachineFacts): Readonly<Record<string, Draft>> {
   const etcd = { authority: 'etcd', commonName: nodeName(facts), ...here, owner: 'etcd' } as const;
   const discovery = { ...etcd, authority: 'discovery', owner: 'etcd-discovery' } as const;
   return {
-    // etcd's own gRPC gateway dials itself with the serving certificate, so it is a client's too.
+    // etcd's gRPC gateway connects to etcd with the serving certificate, so that needs client usage too.
     'etcd-server': { ...etcd, usages: ['server', 'client'], path: `${ETCD}/server` },
     'etcd-peer': { ...etcd, usages: ['server', 'client'], path: `${ETCD}/peer` },
     'apiserver-etcd-client': clientOf(
@@ -103,20 +103,20 @@ function directorDrafts(facts: MachineFacts): Readonly<Record<string, Draft>> {
     ),
     'controller-manager': controllerDraft('controller-manager'),
     scheduler: controllerDraft('scheduler'),
-    // Lives long enough to bind the operators' group, which no role but system:masters can do on an empty cluster.
+    // Needed only to bind the operators' group, which on an empty cluster only system:masters can do.
     'bootstrap-admin': {
       ...clientOf('kubernetes', 'zonewright:bootstrap', `${KUBERNETES}/bootstrap-admin`, 'root'),
       organization: 'system:masters',
       lifetimeDays: 1,
       neededUntil: BOOTSTRAPPED_PATH,
     },
-    // No user of the discovery etcd: it is believed only until users are.
+    // These map to no user of the discovery etcd, so they grant access only until authentication is enabled.
     'discovery-server': { ...discovery, usages: ['server', 'client'], path: `${PKI}/discovery-server` },
     'discovery-peer': { ...discovery, usages: ['server', 'client'], path: `${PKI}/discovery-peer` },
   };
 }
 
-/** What in-cluster clients call the API: https://kubernetes.io/docs/setup/best-practices/certificates/ */
+/** Includes the names that in-cluster clients use: https://kubernetes.io/docs/setup/best-practices/certificates/ */
 function apiServerDraft(facts: MachineFacts): Draft {
   return {
     authority: 'kubernetes',

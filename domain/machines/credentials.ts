@@ -1,4 +1,4 @@
-/** What keeps keys and certificates of the services on a worker: `agents/credentials.ts`. */
+/** The agent that manages the keys and certificates of services on a worker node: `agents/credentials.ts`. */
 import { type Agent, node } from './agent.ts';
 
 export const credentials = {

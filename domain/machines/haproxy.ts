@@ -1,4 +1,4 @@
-/** The routers of the zone's services: on each border, and on each worker where the zone's file wants that. */
+/** The routers (HAProxy): one on each border, and optionally one on each worker node. */
 import { z } from 'zod';
 import type { Agent, AgentSettings } from './agent.ts';
 import { signIn } from './sign-in.ts';
@@ -32,7 +32,7 @@ const RUN = [
   'CapabilityBoundingSet=CAP_NET_BIND_SERVICE',
 ];
 
-/** Of a border; its agent is beside it. */
+/** The router on a border. The border agent writes its configuration. */
 export const haproxy = {
   on: ['border'],
   user,
@@ -51,14 +51,14 @@ export const haproxy = {
 } as const satisfies Agent;
 
 const everyNode = z.literal(true);
-/** What workers are told where each has a router. */
+/** The setting that enables a router on each worker node. */
 export const EVERY_NODE: AgentSettings<typeof everyNode> = {
   key: 'router',
   schema: everyNode,
   of: ({ router }) => (router === 'every-node' ? true : undefined),
 };
 
-/** Of a worker, for what runs in the zone; its agent is in the process that announces the node's services. */
+/** The router on a worker node, for traffic inside the zone. The agent that registers the node's services configures it. */
 export const nodeRouter = {
   on: ['worker'],
   onlyIfTold: true,

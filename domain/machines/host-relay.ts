@@ -1,12 +1,12 @@
-/** What opens to a host without credentials of AWS its own prefix of the zone store, on a border: `agents/host-relay.ts`. */
+/** The border agent that gives hosts without AWS credentials access to their zone store prefix: `agents/host-relay.ts`. */
 import { z } from 'zod';
 import { type Agent, node } from './agent.ts';
 
 export const RELAY = { name: 'border.zone.local', port: 7444 };
-/** On a host: what it has made and given its token for. */
+/** The file in which a host keeps the secret that it generated and registered with its join token. */
 export const HOST_SECRET = '/etc/zonewright/host-secret';
 
-/** As a fact from which certificates follow: nothing in zones without hosts. */
+/** The `hosts` fact for certificate profiles. Empty if the zone accepts no hosts. */
 export const hostsFact = (zone: object): { readonly hosts?: true } =>
   'hosts' in zone && zone.hosts ? { hosts: true } : {};
 

@@ -1,27 +1,27 @@
-/** What orders certificates for public names, on a border: `agents/https.ts`. */
+/** The border agent that orders certificates for public names: `agents/https.ts`. */
 import { z } from 'zod';
 import { type Agent, type AgentSettings, node } from './agent.ts';
 
 const settings = z.strictObject({
   contact: z.string(),
-  /** Of the ACME authority. */
+  /** The ACME directory URL. */
   directory: z.url(),
   hstsSeconds: z.number(),
-  /** Domain of users, where that is not the zone's. */
+  /** The public domain of services, if it is not the zone's. */
   domain: z.string().optional(),
-  /** How the authority is shown whose a name is; by HTTP without it. */
+  /** The ACME challenge type. Default: HTTP-01. */
   challenge: z.literal('dns').optional(),
-  /** Certificate, PEM, by which the authority's own HTTPS is verified. */
+  /** CA certificate (PEM) for verifying the ACME server's HTTPS endpoint. */
   authority: z.string().optional(),
 });
-/** What borders are told, where the zone's file switches it on. */
+/** The `https` section of a border's `machine.json`. */
 export const HTTPS_SETTINGS: AgentSettings<typeof settings> = {
   key: 'https',
   schema: settings,
   of: ({ https }) => https,
 };
 
-/** What it has for HAProxy: certificates and keys, their list, and the authority of services. */
+/** The folder with the agent's files for HAProxy: certificates, keys, their list, and the services CA. */
 export const HTTPS_FOLDER = '/var/lib/zonewright-https';
 
 export const https = {

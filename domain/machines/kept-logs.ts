@@ -1,18 +1,18 @@
 /**
- * Logs of a monitored zone. Its border has what machines and services write, so that all of it is searched in one place, and
- * read when who wrote it is gone.
+ * Log collection in a monitored zone. Machines and services send their logs to the border, where they can be searched in
+ * one place, even after the machine or pod is gone.
  */
 import type { Agent } from './agent.ts';
 import { MONITORING } from './monitoring.ts';
 
-/** Where machines bring what is written on them; they cannot read there. */
+/** The write-only port to which machines send logs. */
 export const LOGS_PORT = 19_532;
-/** Where it is searched: security groups let in nobody, so people come by a tunnel. */
+/** The query port. No security group opens it, so users connect through a tunnel. */
 export const LOG_STORE_PORT = 9_428;
-/** Where containers' files lie that the border has: `<namespace>_<pod>_<uid>/<container>/<start>.log`. */
+/** The directory of container logs: `<namespace>_<pod>_<uid>/<container>/<start>.log`. */
 export const POD_LOGS = '/var/log/pods';
 
-/** Where there are several, one of them has all. */
+/** If there are several borders, this one stores all logs. */
 export const LOG_BORDER = 'border-0';
 const BORDER = `http://${LOG_BORDER}.zone.local:${LOGS_PORT}/insert`;
 const always = ['Restart=always', 'RestartSec=5', 'NoNewPrivileges=yes'];

@@ -1,43 +1,43 @@
-/** What looks after a zone whose file asks for it: Prometheus with Alertmanager on the border, an exporter on every machine. */
+/** Optional monitoring agents: Prometheus and Alertmanager on the border, and an exporter on every machine. */
 import { z } from 'zod';
 import type { Agent, AgentHost, AgentSettings } from './agent.ts';
 import { alertmanager } from './alerts.ts';
 
-const wanted = z.literal(true);
-export const MONITORING: AgentSettings<typeof wanted> = {
+const enabled = z.literal(true);
+export const MONITORING: AgentSettings<typeof enabled> = {
   key: 'monitoring',
-  schema: wanted,
+  schema: enabled,
   of: ({ monitoring }) => (monitoring === true ? true : undefined),
 };
 
-/** Whether a zone has asked for it, by its specification or by what its machines are told. */
+/** Whether monitoring is enabled in a zone spec or a machine configuration. */
 export const isMonitored = (zone: object): boolean => 'monitoring' in zone && zone.monitoring === true;
 
-/** The same as a fact from which certificates follow: nothing in other zones. */
+/** The `monitoring` fact for certificate profiles. Empty if monitoring is off. */
 export const monitoringFact = (zone: object): { readonly monitoring?: true } =>
   isMonitored(zone) ? { monitoring: true } : {};
 
-/** Ports that Prometheus asks on other machines. */
+/** The ports that Prometheus scrapes on other machines. */
 export const MONITORED_PORTS = {
   machine: 9100,
   etcd: 2381,
   discovery: 2391,
 } as const;
 
-/** Where it asks what runs beside it on the border. */
+/** The addresses that Prometheus scrapes on the border itself. */
 export const LOCAL_METRICS = {
   router: '127.0.0.1:8405',
   worker: '127.0.0.1:9464',
   borderAgent: '127.0.0.1:9466',
-  /** Who there is of services; the zone's worker answers. */
+  /** Service discovery of scrape targets, served by the border's Temporal worker. */
   targets: '127.0.0.1:9467',
 } as const;
 
-/** Where agents leave what the exporter of their machine tells: https://github.com/prometheus/node_exporter#textfile-collector */
+/** The directory where agents write metrics for the textfile collector: https://github.com/prometheus/node_exporter#textfile-collector */
 export const LEFT_METRICS = '/var/lib/zonewright-metrics';
-/** Of a certificate; after two thirds of its life it is renewed. */
+/** Metric for the time at which a certificate's renewal counts as late. Renewal is due after two thirds of its lifetime. */
 export const CERTIFICATE_LATE = 'zonewright_certificate_late_timestamp_seconds';
-/** From then on it should have been renewed long ago: half of the time is over that it had left when that was due. Milliseconds. */
+/** A renewal counts as late halfway between its due time and the certificate's expiry. Times are in milliseconds. */
 export const lateAt = (renewAt: number, endsAt: number): number => (renewAt + endsAt) / 2;
 
 /** Kubernetes lets this group read metrics and health, and nothing else. */

@@ -1,4 +1,4 @@
-/** The name server of a border: `*.zone.local`, and the names of the world for whoever asks from inside. */
+/** The DNS server on a border. It serves `*.zone.local`, and forwards other queries from inside the zone. */
 import { z } from 'zod';
 import { namesUser } from '../discovery/access.ts';
 import type { Agent, AgentSettings } from './agent.ts';
@@ -7,7 +7,7 @@ const forwarding = z.strictObject({
   allow: z.array(z.string()).default([]),
   deny: z.array(z.string()).default([]),
 });
-/** Domains of the world that it asks for, all without `allow`, and those that it does not. */
+/** The external domains that it forwards or refuses. An empty `allow` list allows all. */
 export const FORWARDING: AgentSettings<typeof forwarding> = {
   key: 'forwarding',
   schema: forwarding,

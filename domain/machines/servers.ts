@@ -1,6 +1,6 @@
 import type { MachineRole } from '../pki/facts.ts';
 
-/** The zone's servers; the image has their units, none enabled. */
+/** The systemd units of each role's servers. The image contains all of them, disabled. */
 export const SERVER_UNITS: Readonly<Record<MachineRole, readonly string[]>> = {
   director: [
     'etcd.service',

@@ -1,4 +1,4 @@
-/** What signs people in, on a border: oauth2-proxy, to which the router sends them and from which it gets them back. */
+/** The sign-in agent on a border: oauth2-proxy. The router sends it requests, and it passes authenticated ones back. */
 import { z } from 'zod';
 import type { Agent, AgentSettings } from './agent.ts';
 
@@ -6,10 +6,10 @@ const settings = z.strictObject({
   issuer: z.string(),
   clientId: z.string(),
   emailDomains: z.array(z.string()),
-  /** Certificate, PEM, by which the provider's own HTTPS is verified. */
+  /** CA certificate (PEM) for verifying the provider's HTTPS endpoint. */
   authority: z.string().optional(),
 });
-/** What borders are told, where the zone's file switches it on. */
+/** The `signIn` section of a border's `machine.json`. */
 export const SIGN_IN_SETTINGS: AgentSettings<typeof settings> = {
   key: 'signIn',
   schema: settings,
@@ -17,21 +17,21 @@ export const SIGN_IN_SETTINGS: AgentSettings<typeof settings> = {
 };
 export type SignInSettings = z.output<typeof settings>;
 
-/** What a border asks for its secret as. */
+/** The id under which a border requests the OAuth client secret. */
 export const SIGN_IN = 'sign-in';
 const USER = 'zonewright-sign-in';
 const CONFIG = '/etc/zonewright/sign-in.cfg';
 
-/** Files and sockets of a border; tests have them elsewhere. */
+/** The proxy's files and sockets on a border. Tests use other paths. */
 export const SIGN_IN_PLACE = {
-  /** User and group of the proxy. Nobody else may hand people to the router as signed in. */
+  /** User and group of the proxy. Only this user may pass authenticated requests to the router. */
   user: USER,
   config: CONFIG,
   authority: '/etc/zonewright/sign-in.pem',
-  /** In memory, read by the proxy alone. */
+  /** Kept in memory, and readable only by the proxy. */
   clientSecret: '/run/zonewright/sign-in/client',
   cookieSecret: '/run/zonewright/sign-in/cookies',
-  /** Where the proxy listens for people, and the router for those whom it lets through. */
+  /** The proxy listens on `proxy`, and the router listens on `router` for authenticated requests. */
   proxy: '/run/zonewright-sign-in/proxy.sock',
   router: '/run/zonewright-haproxy/signed-in.sock',
 } as const;

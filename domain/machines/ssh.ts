@@ -1,4 +1,4 @@
-/** How people enter machines: by certificates that both sides know. */
+/** The SSH server. Both users and hosts authenticate with certificates. */
 import { SSH_HOST } from '../pki/authorities.ts';
 import { nodeName } from '../pki/facts.ts';
 import type { Agent } from './agent.ts';

@@ -1,25 +1,25 @@
-/** The worker of a zone, on its border: `workers/zone.ts`. */
+/** The zone's Temporal worker, which runs on the border: `workers/zone.ts`. */
 import { z } from 'zod';
 import { ROOT_USER } from '../discovery/access.ts';
 import { zoneQueue } from '../queues.ts';
 import { type Agent, type AgentHost, type AgentSettings, node } from './agent.ts';
 
-/** Bound to `cluster-admin` by the first director; the zone worker on the border is its member. */
+/** The group of the border's Temporal worker. The first director binds it to `cluster-admin`. */
 export const OPERATORS_GROUP = 'zonewright:operators';
 
 const operator = ({ instanceId }: AgentHost) => ({ commonName: `zonewright:border:${instanceId}` });
 
-const workSource = z.strictObject({
+const settings = z.strictObject({
   temporalAddress: z.string().min(1),
   namespace: z.string().min(1),
   taskQueue: z.string().min(1),
-  /** Certificate, PEM, by which it knows Temporal. */
+  /** CA certificate (PEM) for verifying the Temporal server. */
   authority: z.string().min(1).optional(),
 });
-/** Where it takes its work from. */
-export const WORK_SOURCE: AgentSettings<typeof workSource> = {
+/** The Temporal connection and task queue of the worker. */
+export const WORK_SOURCE: AgentSettings<typeof settings> = {
   key: 'zoneWorker',
-  schema: workSource,
+  schema: settings,
   of: ({ zone, temporal }) => ({
     temporalAddress: temporal.address,
     namespace: temporal.namespace,

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** A certificate authority (or the key pair of service accounts) of a zone. Its key is sealed in the zone store. */
+/** A CA of a zone, or its service account key pair. The private key is stored encrypted in the zone store. */
 export const authority = resource({
   kind: 'authority',
   noun: 'certificate authority',
@@ -13,7 +13,7 @@ export const authority = resource({
     profile: z.string(),
     zone: z.string(),
   }),
-  /** `id` is the key of the certificate in the bucket; the sealed key lies beside it. */
+  /** `id` is the S3 key of the certificate. The encrypted private key is in the same folder. */
   ref: z.object({ id: z.string(), fingerprint: z.string() }),
   identity: 'name',
   actions: [

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { etcdVolume } from '../volume.ts';
 import { resource } from './resource.ts';
 
-/** An empty volume that outlives the machines it is attached to, all in its availability zone. */
+/** An empty EBS volume that outlives the instances it is attached to. */
 export const dataVolume = resource({
   kind: 'data-volume',
   noun: 'volume',

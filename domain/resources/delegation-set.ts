@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** The reusable delegation set of an account: made at first use, shared by all zones, never deleted. */
+/** The account's reusable delegation set. It is created on first use, shared by all zones, and never deleted. */
 export const delegationSet = resource({
   kind: 'delegation-set',
   noun: 'reusable delegation set',

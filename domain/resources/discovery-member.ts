@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** A machine whose agents are users of the discovery etcd: a worker with its range of pods, or a border without. */
+/** Registers a worker node or a border in the discovery etcd, and creates the etcd users of its agents. */
 export const discoveryMember = resource({
   kind: 'discovery-member',
   noun: 'member of discovery',
@@ -9,18 +9,18 @@ export const discoveryMember = resource({
     /** `worker-0` */
     machine: z.string(),
     instanceId: z.string(),
-    /** Where its names lead; a machine of an earlier version has none. */
+    /** The address that its DNS names resolve to. Absent for machines of earlier versions. */
     privateIp: z.ipv4().optional(),
-    /** Range of a worker's pods; only addresses in it are projected. */
+    /** A worker node's pod CIDR. Only pod addresses in this range are published. */
     podCidr: z.cidrv4().optional(),
-    /** A worker with a router of its own. */
+    /** True for a worker node that runs a router. */
     router: z.literal(true).optional(),
-    /** A router is let in later, by a plan without this: until then it keeps what it has loaded. */
+    /** Withholds the router's access until a later plan omits this field. Until then it keeps its current configuration. */
     withheld: z.literal('router').optional(),
   }),
   /** `id` is the machine's key in the discovery etcd. */
   ref: z.object({ id: z.string() }),
   identity: 'name',
-  waitsFor: 'the zone’s discovery to answer',
+  waitsFor: 'the zone’s discovery etcd to respond',
   actions: [],
 });

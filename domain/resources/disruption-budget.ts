@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** What evictions must leave of a service, over all its generations. Undone to what it was before. */
+/** The PodDisruptionBudget of a service, covering all its generations. Undo restores the previous one. */
 export const disruptionBudget = resource({
   kind: 'disruption-budget',
   noun: 'disruption budget',

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { resource } from './resource.ts';
 
 export const dnsRecord = z.strictObject({
-  /** Fully qualified, without the last dot. */
+  /** Fully qualified, without the trailing dot. */
   name: z.string(),
   type: z.enum(['A', 'AAAA', 'CNAME', 'NS', 'TXT', 'SRV', 'CAA']),
   ttlSeconds: z.number().int().min(0),
@@ -10,17 +10,19 @@ export const dnsRecord = z.strictObject({
 });
 export type DnsRecord = z.output<typeof dnsRecord>;
 
-/** Types whose values are names, which a zone file ends with a dot. */
-const NAMING: readonly DnsRecord['type'][] = ['NS', 'CNAME', 'SRV'];
+/** Record types whose values are domain names, which get a trailing dot in BIND format. */
+const NAME_VALUED_TYPES: readonly DnsRecord['type'][] = ['NS', 'CNAME', 'SRV'];
 
-/** As the file of a DNS zone has it, a line for each value. */
+/** Formats a record in BIND zone file format, one line per value. */
 export const zoneFileLines = ({ name, type, ttlSeconds, values }: DnsRecord): string[] =>
-  values.map((value) => `${name}. ${ttlSeconds} IN ${type} ${value}${NAMING.includes(type) ? '.' : ''}`);
+  values.map(
+    (value) => `${name}. ${ttlSeconds} IN ${type} ${value}${NAME_VALUED_TYPES.includes(type) ? '.' : ''}`,
+  );
 
-/** Of a name that several have, each by a set of its own: they are answered in turns. */
+/** Weighted routing, for a name that several machines share with one record set each. */
 const weighted = z.strictObject({ identifier: z.string(), weight: z.number().int().min(0) }).optional();
 
-/** Hosted zone of a load balancer whose name is the only value: the record has the addresses of that, and its TTL. */
+/** For an alias record: the hosted zone of the load balancer whose DNS name is the record's only value. */
 const aliasIn = z.string().optional();
 
 /** Record sets of one hosted zone, changed as one batch. */
@@ -31,7 +33,7 @@ export const dnsRecords = resource({
     hostedZoneId: z.string(),
     records: z.array(dnsRecord.extend({ weighted, aliasIn })).min(1),
   }),
-  /** `id` is `<hosted zone id>/<names and types>`; `changeId` is what has to reach all name servers. */
+  /** `id` is `<hosted zone id>/<names and types>`. `changeId` is the Route 53 change to wait for. */
   ref: z.object({ id: z.string(), changeId: z.string().optional() }),
   identity: 'name',
   actions: [

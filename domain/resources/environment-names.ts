@@ -2,32 +2,32 @@ import { z } from 'zod';
 import { dnsRecord } from './dns-records.ts';
 import { resource } from './resource.ts';
 
-/** A record of several under one name, each for a part of those who ask. */
+/** A DNS record that can be weighted, to receive a share of the traffic for its name. */
 export const leadingRecord = dnsRecord.extend({
   weighted: z
     .strictObject({
-      /** The zone that it leads to. */
+      /** The zone that the record points at. */
       identifier: z.string(),
-      /** Percent. */
+      /** Percentage of the traffic. */
       weight: z.number().int().min(0).max(100),
-      /** It is not answered while this says that its zone is ill. */
+      /** Route 53 does not return the record while this health check fails. */
       healthCheckId: z.string().optional(),
     })
     .optional(),
 });
 
-/** Where the names of an environment lead: its wildcard and what else follows the promoted zone, changed as one batch. */
+/** The records that point an environment's wildcard and other names at the promoted zone. Changed in one batch. */
 export const environmentNames = resource({
   kind: 'environment-names',
-  noun: 'names of the environment',
+  noun: 'DNS records of the environment',
   plan: z.strictObject({
     hostedZoneId: z.string(),
-    /** What shall stand there. */
+    /** The desired records. */
     records: z.array(leadingRecord),
-    /** What stands there before, exactly: nothing else is written over, and this comes back when it is undone. */
+    /** The exact current records. Anything else is not overwritten, and undo restores these. */
     before: z.array(leadingRecord),
   }),
-  /** `id` is the hosted zone; `changeId` is what has to reach all name servers. */
+  /** `id` is the hosted zone. `changeId` is the Route 53 change to wait for. */
   ref: z.object({ id: z.string(), changeId: z.string().optional() }),
   identity: 'name',
   actions: ['route53:ListResourceRecordSets', 'route53:ChangeResourceRecordSets', 'route53:GetChange'],

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { backupClaimSchema } from '../etcd/backup.ts';
 import { resource } from './resource.ts';
 
-/** The folder of a backup in the zone store: everything below it comes and goes with it. */
+/** The folder of a backup in the zone store. Deleting the resource deletes everything in the folder. */
 export const etcdBackup = resource({
   kind: 'etcd-backup',
   noun: 'backup of etcd',

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { ETCD_CLUSTERS } from '../etcd/clusters.ts';
 import { resource } from './resource.ts';
 
-/** What names a member: its name is a director's, its peer URL that of the director's slot. */
+/** Identifies an etcd member by its director's name and the peer URL of the director's slot. */
 export const memberSchema = z.strictObject({
   cluster: z.enum(ETCD_CLUSTERS),
   name: z.string().min(1),
@@ -10,18 +10,15 @@ export const memberSchema = z.strictObject({
 });
 export type MemberOf = z.output<typeof memberSchema>;
 
-/** A place in an etcd cluster, taken as a learner before its machine starts. */
+/** An etcd member, added as a learner before its machine starts. */
 export const etcdMember = resource({
   kind: 'etcd-member',
   noun: 'etcd member',
   plan: memberSchema.extend({
-    /**
-     * Peer URLs by name of the members that the new one's configuration counts on: it would not start in any other
-     * company.
-     */
+    /** Peer URLs of the other members, by name. etcd does not start if its configuration and the cluster disagree. */
     others: z.record(z.string(), z.string()),
   }),
-  /** `id` is etcd's own, in decimal. */
+  /** `id` is the etcd member id, in decimal. */
   ref: z.object({ id: z.string() }),
   identity: 'name',
   actions: [],

@@ -3,14 +3,14 @@ import { resource } from './resource.ts';
 import { z } from 'zod';
 
 /**
- * The vote of an etcd member that has caught up. A kind of its own: it is given after the member's machine has
- * started, and must be taken back before that machine goes.
+ * The promotion of a learner that has caught up. It is a separate kind because it happens after the member's machine has
+ * started, and must be undone before that machine is terminated.
  */
 export const etcdVoter = resource({
   kind: 'etcd-voter',
-  noun: 'vote of an etcd member',
+  noun: 'voting etcd member',
   plan: memberSchema,
-  /** `id` is the member's. */
+  /** `id` is the etcd member id. */
   ref: z.object({ id: z.string() }),
   identity: 'name',
   waitsFor: 'the member to start and to catch up',

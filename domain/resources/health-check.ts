@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** Route 53 looks from all over the world whether a name takes connections. */
+/** A Route 53 health check that connects to a domain on a TCP port. */
 export const healthCheck = resource({
   kind: 'health-check',
   noun: 'health check',

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { invitationSchema } from '../hosts.ts';
 import { resource } from './resource.ts';
 
-/** A machine that is not EC2's: its invitation in the zone store, ready once it has come with its token. */
+/** A machine outside EC2, represented by its invitation in the zone store. It is ready once it has redeemed its token. */
 export const host = resource({
   kind: 'host',
   noun: 'host',

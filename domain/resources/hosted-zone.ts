@@ -6,9 +6,9 @@ export const hostedZone = resource({
   noun: 'hosted zone',
   plan: z.strictObject({
     domain: z.string(),
-    /** Of a public one. */
+    /** Set for a public hosted zone. */
     delegationSetId: z.string().optional(),
-    /** Of a private one: whose resolver answers for it. */
+    /** Set for a private hosted zone: the VPC to associate it with. */
     vpc: z.strictObject({ id: z.string(), region: z.string() }).optional(),
   }),
   ref: z.object({ id: z.string(), nameServers: z.array(z.string()) }),
@@ -22,7 +22,7 @@ export const hostedZone = resource({
     'route53:ListResourceRecordSets',
     'route53:ChangeResourceRecordSets',
     'route53:ChangeTagsForResource',
-    // Route 53 looks at the VPC of a private one in the caller's name.
+    // For a private hosted zone, Route 53 describes the VPC with the caller's permissions.
     'ec2:DescribeVpcs',
   ],
 });

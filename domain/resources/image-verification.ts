@@ -1,14 +1,14 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** The tag that says: this image booted and passed its tests. */
+/** The tag that marks an image as having booted and passed its tests. */
 export const imageVerification = resource({
   kind: 'image-verification',
   noun: 'verification of an image',
   plan: z.strictObject({
     imageId: z.string(),
     digest: z.string(),
-    /** Machines of this image answer metadata by IMDSv2 only, whoever launches them. */
+    /** Makes all instances of this image require IMDSv2. */
     imdsV2Only: z.boolean(),
   }),
   /** `id` is the image's id. */

@@ -10,7 +10,7 @@ export const image = resource({
     /** Unique in account and region. */
     imageName: z.string().min(3).max(128),
     description: z.string().max(255),
-    /** Lineage: where the image comes from; written as tags on image and snapshots. */
+    /** The image's provenance, written as tags on the image and its snapshots. */
     lineage: z.record(z.string(), z.string()),
   }),
   ref: z.object({ id: z.string(), snapshotIds: z.array(z.string()), imageName: z.string() }),

@@ -48,7 +48,7 @@ import { storeDocument } from './store-document.ts';
 import { subnet } from './subnet.ts';
 import { vpc } from './vpc.ts';
 
-/** Every kind of resource, by its name. Policy, plans, sweeps and the test harness derive from this table. */
+/** All resource kinds by name. IAM policies, plans, clean-up sweeps and the test harness derive from this table. */
 export const resources = {
   vpc: vpc,
   'internet-gateway': internetGateway,
@@ -105,9 +105,9 @@ export type PlanOf<K extends Kind> = z.output<(typeof resources)[K]['plan']>;
 export type RefOf<K extends Kind> = z.output<(typeof resources)[K]['ref']>;
 export const kinds = Object.keys(resources) as Kind[];
 
-/** Kinds whose activities run where only CA keys are read. */
+/** Kinds whose activities run on the signer, the only Temporal worker that can read CA keys. */
 export const PKI_KINDS = ['authority', 'machine-certificates'] as const satisfies readonly Kind[];
-/** Kinds whose activities dial a machine, and so run on the zone's own worker. */
+/** Kinds whose activities connect to machines of the zone, and so run on the border's Temporal worker. */
 export const ZONE_KINDS = [
   'discovery-member',
   'node',

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** A machine that stands still but is kept, so that it can be started again. */
+/** Stops an instance without terminating it. Undo starts it again. */
 export const instanceHalt = resource({
   kind: 'instance-halt',
   noun: 'halt of an instance',

@@ -1,41 +1,40 @@
 import { z } from 'zod';
 import { rootVolume } from '../volume.ts';
+import { instanceOptionFields } from '../zone/spec/instance-options.ts';
 import { resource } from './resource.ts';
 
-/** A text of the zone store, and what it must be: too long for histories and manifests. */
+/** A reference to text in the zone store, with its checksum. Used for text too long for histories and manifests. */
 const storedText = z.strictObject({ bucket: z.string(), key: z.string(), sha256: z.string().length(64) });
 export type StoredText = z.output<typeof storedText>;
 
-/** A machine. The request is byte-identical for its token, user data included. */
+/** An EC2 instance. Retries with the same client token must send an identical request, including the user data. */
 export const instance = resource({
   kind: 'instance',
   noun: 'instance',
   plan: z.strictObject({
     imageId: z.string(),
     instanceType: z.string(),
-    tenancy: z.literal('dedicated').optional(),
-    /** Its user data has the disks of its type mounted; EC2 attaches them unasked. */
-    ephemeral: z.literal(true).optional(),
+    ...instanceOptionFields,
     subnetId: z.string(),
-    /** Fixed address; absent: EC2 chooses. */
+    /** Default: EC2 chooses an address. */
     privateIp: z.ipv4().optional(),
-    /** True to be given a public address at launch (builders). */
+    /** Assigns a public IP address at launch. Image builders use it. */
     publicIp: z.boolean().default(false),
     securityGroupIds: z.array(z.string()).min(1),
     profileName: z.string(),
-    /** Plain text, at most 16 KiB, or where it lies; never holds a secret. */
+    /** Plain text of at most 16 KiB, or a reference to the zone store. Never contains a secret. */
     userData: z.union([z.string().max(16_384), storedText]),
     shutdownBehavior: z.enum(['stop', 'terminate']),
     sourceDestCheck: z.boolean().default(true),
-    /** Absent: as the image has it. */
+    /** Default: the root volume settings of the image. */
     root: z.strictObject({ encrypted: z.boolean(), volume: rootVolume.optional() }).optional(),
-    /** An interface that is there before it and after it, with this very subnet, address and groups. */
+    /** An existing interface with the same subnet, address and security groups. It outlives the instance. */
     networkInterfaceId: z.string().optional(),
-    /** A volume that is there before it and after it; attached once it runs. */
+    /** An existing volume to attach once the instance is running. It outlives the instance. */
     volumeId: z.string().optional(),
-    /** Of machines that are there already: a volume that goes with them. None is made so any more. */
+    /** Only in older manifests: a volume that is deleted with the instance. */
     data: z.unknown().optional(),
-    /** IP hops that metadata answers live for; 1 keeps containers away. */
+    /** Hop limit of instance metadata responses. 1 blocks access from containers. */
     metadataHopLimit: z.number().int().min(1).max(64).default(1),
   }),
   ref: z.object({

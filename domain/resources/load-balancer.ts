@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** How the names of all that zonewright makes begin: Elastic Load Balancing finds nothing by tags. */
+/** Name prefix of zonewright's load balancers. Elastic Load Balancing cannot filter by tag. */
 export const BALANCER_PREFIX = 'zw-';
 
-const OF_BALANCERS = [
+const ELB_ACTIONS = [
   'DescribeLoadBalancers',
   'DescribeListeners',
   'DescribeTargetGroups',
@@ -22,29 +22,29 @@ const OF_BALANCERS = [
   'DeleteLoadBalancer',
 ];
 
-/** A network load balancer that faces the internet, with a listener and a target group for each TCP port. */
+/** An internet-facing Network Load Balancer, with a listener and a target group for each TCP port. */
 export const loadBalancer = resource({
   kind: 'load-balancer',
   noun: 'load balancer',
   plan: z.strictObject({
-    /** Its groups are called so, with their ports: AWS allows 32 characters. */
+    /** Target groups get this name plus their port, and AWS allows 32 characters. */
     name: z.string().startsWith(BALANCER_PREFIX).max(26),
     vpcId: z.string(),
     subnetIds: z.array(z.string()).min(1),
     securityGroupId: z.string(),
     ports: z.array(z.number().int()),
-    /** Addresses, which slots keep from one machine to the next. */
+    /** IP addresses, which stay the same when a machine is replaced in its slot. */
     targets: z.array(z.ipv4()),
-    /** Asked for by HTTPS; without it whoever takes a connection is healthy. */
+    /** Path for HTTPS health checks. Default: a TCP health check. */
     healthPath: z.string().optional(),
-    /** Targets see the addresses of clients instead of its own. */
+    /** Enables client IP preservation. */
     showsClients: z.boolean(),
   }),
   /** `id` is its ARN. */
   ref: z.object({ id: z.string(), dnsName: z.string(), hostedZoneId: z.string() }),
   identity: 'name',
   actions: [
-    ...OF_BALANCERS.map((action) => `elasticloadbalancing:${action}`),
+    ...ELB_ACTIONS.map((action) => `elasticloadbalancing:${action}`),
     // Some accounts require this for a load balancer with a security group.
     'ec2:GetSecurityGroupsForVpc',
     // The first load balancer of an account needs these two.

@@ -7,7 +7,7 @@ export const natGateway = resource({
   plan: z.strictObject({
     subnetId: z.string(),
     allocationId: z.string(),
-    /** Absent: any of its subnet, also that of a machine which is yet to come. */
+    /** Default: any free address of the subnet, which could be one that a later machine needs. */
     privateIp: z.ipv4().optional(),
   }),
   ref: z.object({ id: z.string() }),

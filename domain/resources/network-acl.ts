@@ -5,11 +5,11 @@ const entry = z.strictObject({
   action: z.enum(['allow', 'deny']),
   cidr: z.cidrv4(),
   protocol: z.enum(['all', 'tcp', 'udp']),
-  /** The first and the last that packets go to; all without it. */
+  /** First and last destination port. Default: all ports. */
   ports: z.array(z.number().int()).length(2).optional(),
 });
 
-/** What may enter and leave some subnets. The first entry that matches counts, and none remembers connections. */
+/** A network ACL and its subnets. Rules are stateless, and the first match applies. */
 export const networkAcl = resource({
   kind: 'network-acl',
   noun: 'network ACL',

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** A place in the network that outlives the machine in it: with the interface an address and its groups go to the next. */
+/** A network interface that outlives its instance, so a replacement keeps the address and security groups. */
 export const networkInterface = resource({
   kind: 'network-interface',
   noun: 'network interface',

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** A joined node that may take work: its labels are set and the joining taint is gone. */
+/** Makes a joined node schedulable: sets its labels and removes the joining taint. */
 export const nodeAdmission = resource({
   kind: 'node-admission',
   noun: 'admission of a node',

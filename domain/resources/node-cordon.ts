@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** A node that takes no new pods; who cordoned it is written beside it. */
+/** Cordons a node, and records the responsible operation in an annotation. */
 export const nodeCordon = resource({
   kind: 'node-cordon',
   noun: 'cordon of a node',
@@ -16,5 +16,5 @@ export const nodeCordon = resource({
   actions: [],
 });
 
-/** Annotation with the operation that cordoned a node; undone by that operation only. */
+/** Annotation that names the operation that cordoned a node. Only that operation uncordons it. */
 export const CORDONED_BY = 'zonewright.dev/cordoned-by';

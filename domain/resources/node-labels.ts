@@ -3,7 +3,7 @@ import { resource } from './resource.ts';
 
 const labelChange = z.record(z.string(), z.string().nullable());
 
-/** Labels that an operation gives to a node or takes from it. */
+/** Sets or removes labels on a node. */
 export const nodeLabels = resource({
   kind: 'node-labels',
   noun: 'labels of a node',
@@ -11,9 +11,9 @@ export const nodeLabels = resource({
     /** Name of the Node object. */
     node: z.string(),
     instanceId: z.string(),
-    /** `null` takes a label away. */
+    /** `null` removes a label. */
     labels: labelChange,
-    /** The same labels as they are found: nothing else is written over, and this comes back when it is undone. */
+    /** The current values of the same labels. Other values are not overwritten, and undo restores these. */
     before: labelChange,
   }),
   /** `id` is the uid of the Node object. */

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** A node whose machine is off: the taint lets its pods be deleted without it. */
+/** Taints a node whose machine is down, so that Kubernetes deletes its pods without waiting for the kubelet. */
 export const nodeOutOfService = resource({
   kind: 'node-out-of-service',
   noun: 'out-of-service taint of a node',

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/** Plan of what concerns some instances of one generation of a service: `count` of them from number `first` on. */
+/** Plan fields that select a range of instances in one generation of a service: `count` instances, starting at `first`. */
 export const numberedInstances = {
   service: z.string(),
   generation: z.number().int().min(1),

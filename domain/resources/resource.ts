@@ -1,12 +1,12 @@
 import { z } from 'zod';
 
 /**
- * A kind of thing that operations make and unmake. `plan` says what it shall be, `ref` what identifies it once it
- * exists. Plans and refs are plain JSON: they travel in histories and manifests, so they never hold a secret.
+ * A kind of resource that operations create and delete. `plan` is its desired state, and `ref` identifies it once it
+ * exists. Both are plain JSON and are saved in histories and manifests, so they must never contain a secret.
  */
 export interface ResourceKind<K extends string, Plan extends z.ZodType, Ref extends z.ZodType> {
   readonly kind: K;
-  /** As people call it, in the singular: "VPC", "route table". */
+  /** The singular display name, e.g. "VPC" or "route table". */
   readonly noun: string;
   readonly plan: Plan;
   readonly ref: Ref;
@@ -17,9 +17,9 @@ export interface ResourceKind<K extends string, Plan extends z.ZodType, Ref exte
   readonly identity: 'token' | 'name' | 'tags';
   /** IAM actions that describe, create and delete need, e.g. `ec2:CreateVpc`. */
   readonly actions: readonly string[];
-  /** What its creation itself waits for, as a person reads it: "the machine to ask for them". */
+  /** What the create activity waits for, as progress text: "the machine to boot and to register". */
   readonly waitsFor?: string;
-  /** Seconds to wait before the first look whether it is ready; absent where it is ready at once. */
+  /** Seconds to wait before the first readiness check. Absent if the resource is ready at once. */
   readonly readySeconds?: number;
 }
 
@@ -27,15 +27,15 @@ export const resource = <K extends string, Plan extends z.ZodType, Ref extends z
   kind: ResourceKind<K, Plan, Ref>,
 ): ResourceKind<K, Plan, Ref> => kind;
 
-/** Who made a resource and in which step; written to it as tags, and matched before it is adopted or deleted. */
+/** The operation and step that created a resource. Written as tags, and checked before it is adopted or deleted. */
 export const ownerSchema = z.strictObject({
   environment: z.string(),
-  /** Absent for what belongs to no zone: images, delegation sets. */
+  /** Absent for resources that belong to no zone, such as images and delegation sets. */
   zone: z.string().optional(),
   role: z.string().optional(),
   operation: z.string(),
   step: z.string(),
-  /** How often the step was deliberately made anew. */
+  /** Starts at 1, and increases each time the step's resource is deliberately recreated. */
   incarnation: z.number().int().min(1),
   name: z.string(),
   version: z.string().optional(),
@@ -44,7 +44,7 @@ export type Owner = z.infer<typeof ownerSchema>;
 
 export const TAG_PREFIX = 'zonewright:';
 
-/** Tags of a resource. `attempt` tells duplicates of one step apart. */
+/** The ownership tags of a resource. `attempt` distinguishes duplicates that retries of one step created. */
 export function ownerTags(owner: Owner, attempt: number): Record<string, string> {
   const { name, incarnation, ...rest } = owner;
   const tags: Record<string, string> = { Name: name };

@@ -13,7 +13,7 @@ export const role = resource({
   kind: 'role',
   noun: 'IAM role',
   plan: z.strictObject({ roleName: z.string().max(64), statements: z.array(statement) }),
-  /** `id` is the unique id (AROA…), which begins the instances' `aws:userid`. */
+  /** `id` is the role's unique id (AROA…), which is the first part of its instances' `aws:userid`. */
   ref: z.object({ id: z.string(), arn: z.string(), roleName: z.string() }),
   identity: 'name',
   actions: [

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** A route table with the subnets it is associated with. Its routes are resources of their own. */
+/** A route table and its subnet associations. Its routes are separate resources. */
 export const routeTable = resource({
   kind: 'route-table',
   noun: 'route table',

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** S3 by a way of its own from the subnets of some route tables: without it their NAT gateway is paid for each byte. */
+/** An S3 gateway endpoint. It keeps S3 traffic off the NAT gateway, which charges per byte. */
 export const s3Endpoint = resource({
   kind: 's3-endpoint',
   noun: 'S3 gateway endpoint',

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { resource } from './resource.ts';
 
 const rule = z.strictObject({
-  /** `-1` is every protocol; ports are absent then. */
+  /** `-1` means all protocols, and takes no ports. */
   protocol: z.enum(['tcp', 'udp', 'icmp', '-1']),
   fromPort: z.number().int().min(0).max(65_535).optional(),
   toPort: z.number().int().min(0).max(65_535).optional(),
@@ -10,7 +10,7 @@ const rule = z.strictObject({
   description: z.string().max(255),
 });
 
-/** Rules of one group, apart from it since groups refer to each other. */
+/** The rules of one security group. They are a separate resource because groups refer to each other. */
 export const securityGroupRules = resource({
   kind: 'security-group-rules',
   noun: 'rules of a security group',

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { definitionSchema } from '../discovery/values.ts';
 import { resource } from './resource.ts';
 
-/** How a service is reached: `/definitions/<service>` in the discovery etcd. Undone to what it was before. */
+/** The routing settings of a service, at `/definitions/<service>` in the discovery etcd. Undo restores the previous ones. */
 export const serviceDefinition = resource({
   kind: 'service-definition',
   noun: 'definition of a service',

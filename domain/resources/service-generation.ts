@@ -2,8 +2,8 @@ import { z } from 'zod';
 import { resource } from './resource.ts';
 
 /**
- * Instances of one version of a service: a StatefulSet, made without pods and grown in batches. It goes without a lost
- * request: withdrawn first, then unknown to every router, then drained, and only then stopped.
+ * The instances of one version of a service: a StatefulSet that is created empty and scaled up in batches. Deletion loses
+ * no requests: the instances are deregistered, dropped by every router, drained, and only then stopped.
  */
 export const serviceGeneration = resource({
   kind: 'service-generation',
@@ -16,7 +16,7 @@ export const serviceGeneration = resource({
     count: z.number().int().min(1),
     /** The StatefulSet without replicas. */
     object: z.json(),
-    /** Announced instances of other generations without which it may not be withdrawn. */
+    /** Minimum number of registered instances in other generations before this one may be deregistered. */
     keep: z.number().int().min(0),
     drainSeconds: z.number().int().min(0),
   }),

@@ -3,15 +3,15 @@ import { numberedInstances, statefulSetRef } from './numbered-instances.ts';
 import { resource } from './resource.ts';
 
 /**
- * More instances of a generation that serves, with the numbers after its highest. Undone as a generation is: they are
- * withdrawn, unknown to every router and drained before they stop.
+ * Scales up a serving generation. Undo works as for a generation: the added instances are deregistered, dropped by every
+ * router and drained before they are stopped.
  */
 export const serviceGrowth = resource({
   kind: 'service-growth',
-  noun: 'growth of a service',
+  noun: 'scale-up of a service',
   plan: z.strictObject({
     ...numberedInstances,
-    /** Announced instances beside them without which they may not be withdrawn. */
+    /** Minimum number of other registered instances before these may be deregistered. */
     keep: z.number().int().min(0),
     drainSeconds: z.number().int().min(0),
   }),

@@ -3,14 +3,14 @@ import { resource } from './resource.ts';
 
 /** Where a service runs. */
 export const placementSchema = z.object({
-  /** Group that its workers were chosen from. */
+  /** The scheduling group that its nodes were chosen from. */
   group: z.string(),
-  /** Instances by the names of their machines: `{ "worker-1": "i-0abc…" }`. */
+  /** Instance ids by machine name: `{ "worker-1": "i-0abc…" }`. */
   nodes: z.record(z.string(), z.string()),
 });
 export type Placement = z.output<typeof placementSchema>;
 
-/** Nodes that a service may run on: a label on each of them. Undone to what it was before. */
+/** Labels the nodes that a service may run on. Undo restores the previous placement. */
 export const servicePlacement = resource({
   kind: 'service-placement',
   noun: 'placement of a service',

@@ -2,13 +2,13 @@ import { z } from 'zod';
 import { numberedInstances, statefulSetRef } from './numbered-instances.ts';
 import { resource } from './resource.ts';
 
-/** Withdrawn instances of a generation that are stopped, from the highest number down. Undone by starting them anew. */
+/** Stops deregistered instances of a generation, from the highest ordinal down. Undo starts them again. */
 export const serviceShrink = resource({
   kind: 'service-shrink',
-  noun: 'stop of instances',
+  noun: 'scale-down of a service',
   plan: z.strictObject({
     ...numberedInstances,
-    /** How many of them ran when it was planned: its undo waits for as many. */
+    /** How many of them were running at planning time. Undo waits for that many. */
     up: z.number().int().min(0),
   }),
   ref: statefulSetRef,

@@ -3,17 +3,17 @@ import { numberedInstances, statefulSetRef } from './numbered-instances.ts';
 import { resource } from './resource.ts';
 
 /**
- * Instances that are announced no longer though they run, those that take their places included. Undone by announcing
- * them again, and done only once every router knows them.
+ * Deregisters running instances, and any pods that replace them. Undo registers them again and waits until every router
+ * has picked them up.
  */
 export const serviceWithdrawal = resource({
   kind: 'service-withdrawal',
-  noun: 'withdrawal of instances',
+  noun: 'deregistration of instances',
   plan: z.strictObject({
     ...numberedInstances,
-    /** Announced instances of other generations without which it may not happen. */
+    /** Minimum number of registered instances in other generations before these may be deregistered. */
     keep: z.number().int().min(0),
-    /** How many of these were announced when it was planned: its undo waits for as many. */
+    /** How many of them were registered at planning time. Undo waits for that many. */
     announced: z.number().int().min(0),
   }),
   ref: statefulSetRef,

@@ -1,18 +1,18 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** A snapshot where a machine may read it: in the machine's own prefix of the zone store. */
+/** A copy of an etcd snapshot in a machine's own prefix of the zone store, where the machine can read it. */
 export const snapshotCopy = resource({
   kind: 'snapshot-copy',
   noun: 'copy of a snapshot',
   plan: z.strictObject({
     bucket: z.string(),
-    /** The very version that was proven. */
+    /** The exact object version that was proven. */
     from: z.strictObject({ key: z.string(), versionId: z.string() }),
-    /** Of the whole snapshot, hexadecimal. */
+    /** Checksum of the whole snapshot, in hex. */
     sha256: z.string().regex(/^[0-9a-f]{64}$/),
     bytes: z.number().int().positive(),
-    /** Told to the machine beside it: what it shall add to all revisions. */
+    /** The revision bump for the restore, passed to the machine as object metadata. */
     bumpRevision: z.number().int().min(0),
     roleId: z.string(),
     instanceId: z.string(),

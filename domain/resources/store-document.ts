@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { resource } from './resource.ts';
 
-/** A JSON document in the zone store, written once and never over somebody else's. */
+/** A JSON document in the zone store. It is written once, and never overwrites a document of another owner. */
 export const storeDocument = resource({
   kind: 'store-document',
   noun: 'document in the zone store',

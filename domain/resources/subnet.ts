@@ -8,7 +8,7 @@ export const subnet = resource({
     vpcId: z.string(),
     cidr: z.cidrv4(),
     availabilityZone: z.string(),
-    /** Ranges of which AWS gives away no address unless it is asked for that very one. */
+    /** Explicit CIDR reservations. AWS never assigns these addresses automatically. */
     reserved: z.array(z.cidrv4()).optional(),
   }),
   ref: z.object({ id: z.string() }),

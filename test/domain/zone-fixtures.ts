@@ -2,12 +2,8 @@ import { parse } from '../../domain/input/parse.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { resources } from '../../domain/resources/index.ts';
 import { newManifest, withMade, withState, type ZoneManifest } from '../../domain/zone/state/manifest.ts';
-import {
-  zoneFactsSchema,
-  planZone,
-  type ZoneFacts,
-  type ZonePlan,
-} from '../../domain/zone/operations/create.ts';
+import { zoneFactsSchema, type ZoneFacts } from '../../domain/zone/layout/facts.ts';
+import { planZone, type ZonePlan } from '../../domain/zone/operations/create.ts';
 import { zoneSpecSchema, type ZoneSpec, type ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 

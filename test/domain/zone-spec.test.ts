@@ -8,7 +8,8 @@ import { readZoneSpec } from '../../clients/zones/read-spec.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { ec2Principal, partitionOf } from '../../domain/aws/partitions.ts';
-import { zoneDomain, zoneName, zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
+import { zoneDomain, zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 
 const root = join(import.meta.dirname, '../..');
 const example = parseYaml(await readFile(join(root, 'examples/zone.yaml'), 'utf8')) as Record<string, never>;

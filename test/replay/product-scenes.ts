@@ -12,7 +12,7 @@ import type { Explanation, Progress } from '../../domain/explain.ts';
 import { keeperId } from '../../domain/lock/leases.ts';
 import { operations } from '../../domain/operations.ts';
 import { QUEUES } from '../../domain/queues.ts';
-import { zoneName } from '../../domain/zone/spec/spec.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { withSharedSandbox } from '../runner/shared-sandbox.ts';
 import { good, json, PERSON, root } from '../system/person.ts';
 import { plantNetwork } from '../system/planted.ts';

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { parseDocument } from 'yaml';
 import { loadContext } from '../../connections/contexts.ts';
 import type { LayerHealth } from '../../domain/zone/state/health.ts';
-import { zoneName } from '../../domain/zone/spec/spec.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { readWatch } from '../../clients/zones/watch.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { Watched } from '../../domain/zone/operations/watch.ts';

@@ -1,10 +1,10 @@
-/** How the world comes to find a zone: what its parent domain says of it, what it must say, and who makes it so. */
+/** DNS delegation of a zone: the NS records that its parent domain has, those that it needs, and who adds them. */
 import { parentOf, type ServedDomain } from '../../network/dns.ts';
 import type { InputIssue } from '../../errors.ts';
 import { zoneFileLines, type DnsRecord } from '../../resources/dns-records.ts';
 import { ZONES } from '../layout/addresses.ts';
 
-/** Parents hold delegations for long: resolvers keep them for days whatever their TTL, so it may as well be long. */
+/** Resolvers cache delegations for days regardless of the TTL, so a short one would gain nothing. */
 export const DELEGATION_TTL_SECONDS = 3_600;
 
 export const delegationRecord = (domain: string, nameServers: readonly string[]): DnsRecord => ({
@@ -14,7 +14,7 @@ export const delegationRecord = (domain: string, nameServers: readonly string[])
   values: [...nameServers],
 });
 
-/** The delegation set that all zones of an account share: whoever asks with this reference is given the same. */
+/** Route 53 caller reference of the delegation set that all zones of an account share. */
 export const delegationSetReference = (accountId: string): string => `zonewright-${accountId}`;
 
 export interface DelegationSet {
@@ -25,55 +25,55 @@ export interface DelegationSet {
 export interface Naming {
   /** `zone03.prod.example.com` */
   readonly domain: string;
-  /** Whose name servers all zones of the account have; null until the first of them makes it. */
+  /** The name servers that all zones of the account share. Null until the first zone creates the set. */
   readonly delegationSet: DelegationSet | null;
-  /** The nearest domain above that has working name servers; null where none was found. */
+  /** The nearest parent domain that has working name servers. Null if none was found. */
   readonly parent: ServedDomain | null;
-  /** Name servers that the parent itself names for the zone today. */
+  /** The name servers that the parent domain currently lists for the zone. */
   readonly actual: readonly string[];
-  /** Why the world could not be asked, where it could not. */
+  /** Why the DNS lookup failed. Absent if it succeeded. */
   readonly unseen?: string;
 }
 
-/** Where DNS has answered that nobody could add the zone's records: a registry delegates its domains, not names far below them. */
+/** Rejects a domain whose only served ancestor is a top-level domain: the zone's NS records could not be added anywhere. */
 export function parentIssues({ domain, parent, unseen }: Naming): InputIssue[] {
   const value = parentOf(domain);
   if (unseen !== undefined || parent?.name === value || parent?.name.includes('.')) return [];
-  const found = parent === null ? 'none above it has any' : `only "${parent.name}" has any`;
-  const expected = `a domain that has name servers, or lies in one that has: ${found}; register or delegate it first`;
+  const found = parent === null ? 'no parent domain has any' : `only "${parent.name}" has any`;
+  const expected = `a domain that has name servers, or a subdomain of one: ${found}; register or delegate it first`;
   return [{ path: 'environment.domain', value, expected }];
 }
 
-/** Who makes the parent name the zone's name servers: nobody has to where it does already. */
+/** Who adds the zone's NS records to the parent domain. `nobody` means that they already exist. */
 export function addedBy({ delegationSet, actual }: Naming, delegates: boolean): 'nobody' | 'plan' | 'person' {
   const isThere = delegationSet !== null && actual.join() === delegationSet.nameServers.join();
   return isThere ? 'nobody' : delegates ? 'plan' : 'person';
 }
 
-/** For people who approve: the set, the parent, and as a diff what it says now and what it shall say. */
+/** The delegation section of a printed plan: delegation set, parent domain, and a diff of the NS records. */
 export function namingLines(naming: Naming, delegates: boolean): string[] {
   const { domain, delegationSet, parent, actual, unseen } = naming;
   const expected = delegationSet?.nameServers ?? [];
   const by = addedBy(naming, delegates);
-  const where = parent?.name ?? 'the domain above it';
+  const where = parent?.name ?? 'the parent domain';
   return [
-    `  delegation set  ${delegationSet === null ? 'none yet: this plan makes it, for all zones of the account' : `${delegationSet.id}: ${expected.join(', ')}`}`,
-    `  parent          ${parent === null ? (unseen ?? 'no domain above has name servers') : `${parent.name}, served by ${parent.nameServers.join(', ')}`}`,
+    `  delegation set  ${delegationSet === null ? 'none yet: this plan creates one for all zones of the account' : `${delegationSet.id}: ${expected.join(', ')}`}`,
+    `  parent          ${parent === null ? (unseen ?? 'no parent domain has name servers') : `${parent.name}, served by ${parent.nameServers.join(', ')}`}`,
     ...differences(actual, expected).map(
-      (line, at) => `${at === 0 ? '  it names        ' : ' '.repeat(18)}${line}`,
+      (line, at) => `${at === 0 ? '  NS records      ' : ' '.repeat(18)}${line}`,
     ),
-    `  added by        ${WHO[by](where)}`,
+    `  added by        ${ADDED_BY_TEXT[by](where)}`,
     ...(by === 'person'
       ? zoneFileLines(delegationRecord(domain, expected)).map((line) => `    ${line}`)
       : []),
   ];
 }
 
-const WHO = {
-  nobody: () => 'nobody: it is there',
+const ADDED_BY_TEXT = {
+  nobody: () => 'not needed: the records already exist',
   plan: (parent: string) => `this plan, in the hosted zone of ${parent}`,
   person: (parent: string) =>
-    `whoever keeps the records of ${parent}: the operation waits a week for it before anything boots`,
+    `the DNS administrator of ${parent}: the operation waits up to a week for the records, and starts no machine until then`,
 };
 
 function differences(actual: readonly string[], expected: readonly string[]): string[] {
@@ -85,7 +85,7 @@ function differences(actual: readonly string[], expected: readonly string[]): st
   });
 }
 
-/** Which zones of an environment an account hosts: of two accounts one may have the odd ones, the other the even ones. */
+/** The zone numbers that an AWS account hosts. With two accounts, one can host the odd and the other the even ones. */
 export type HostedZones = 'odd' | 'even' | readonly number[];
 
 export const hostedIndices = (hosted: HostedZones | undefined): number[] =>

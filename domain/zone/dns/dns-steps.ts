@@ -10,17 +10,17 @@ export const HOSTED_ZONE: StepName<'hosted-zone'> = 'dns/hosted-zone';
 export const DELEGATION: StepName<'dns-records'> = 'dns/delegation';
 export const PUBLIC_NAMES: StepName<'dns-records'> = 'dns/public-names';
 
-/** Whether the NS records of the zone are ours to write. */
+/** Whether zonewright writes the zone's NS records in the parent domain. */
 export const delegates = ({ spec, facts }: ZoneLayout): boolean =>
   spec.dns.delegation === 'automatic' && facts.environmentHostedZoneId !== undefined;
 
-/** Steps that must be done before the zone's public names resolve, as far as it is up to us. */
+/** The steps that must finish before the zone's public names can resolve. */
 export const namingSteps = (layout: ZoneLayout): string[] => [
   PUBLIC_NAMES,
   ...(delegates(layout) ? [DELEGATION] : []),
 ];
 
-/** The zone's own hosted zone in the account's delegation set, its public names, and its delegation by the parent. */
+/** Creates the zone's hosted zone in the account's delegation set, its public records, and its delegation. */
 export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
   {
     step: DELEGATION_SET,
@@ -28,7 +28,7 @@ export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
     name: 'zonewright',
     shared: true,
     summary: 'looking for the delegation set of the account',
-    // One for the account: whoever asks with this reference is given the same.
+    // There is one per account, found again by this reference.
     plan: { callerReference: delegationSetReference(layout.facts.accountId) },
   },
   {
@@ -48,7 +48,7 @@ function publicNames({ domain, spec, ...layout }: ZoneLayout): PlannedStep {
   const ttlSeconds = spec.dns.ttlSeconds;
   const borders = machinesOf({ domain, spec, ...layout }, 'border');
   const addressOf = (slot: number) => output(borderAddress(slot), 'publicIp');
-  // An authority looks services up by the names that it certifies. Those of another domain are not ours to write.
+  // The ACME CA resolves the service names that it certifies. Records in another domain are the user's to create.
   const isOurs = spec.https !== undefined && (spec.https.domain ?? domain) === domain;
   const known = [`border.${domain}`, ...(isOurs ? [`*.${domain}`] : [])];
   return {
@@ -96,7 +96,7 @@ function apiName({ spec, domain }: ZoneLayout): PlannedStep[] {
   ];
 }
 
-/** Without a load balancer each director has records of its own, which come and go with it. */
+/** Without a load balancer, each director has its own DNS records, which are created and deleted with it. */
 export function directorNames(
   { spec, domain }: ZoneLayout,
   { name, role, privateIp }: MachinePlan,

@@ -1,17 +1,17 @@
-/** Records of an environment that say where its names lead, as Route 53 has them and as they are planned. */
+/** The DNS records that point an environment's names at a zone, as read from Route 53 and as planned. */
 import { plainName } from '../../network/dns.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { PlanOf } from '../../resources/index.ts';
 
-/** Types that say where a name leads. */
+/** Record types that resolve a name to an address, directly or by another name. */
 export const LEADING = ['A', 'AAAA', 'CNAME'] as const;
 
-/** A record that leads somewhere. */
+/** An A, AAAA or CNAME record of an environment. */
 export type LeadingRecord = PlanOf<'environment-names'>['records'][number] & {
   readonly type: (typeof LEADING)[number];
 };
 
-/** A record set as Route 53 answers it, as far as it is looked at here. */
+/** The fields of a Route 53 record set that this module reads. */
 export interface RecordSetSeen {
   readonly Name?: string | undefined;
   readonly Type?: string | undefined;
@@ -23,7 +23,11 @@ export interface RecordSetSeen {
   readonly HealthCheckId?: string | undefined;
 }
 
-/** A record that leads somewhere; nothing for what may stay beside it. */
+/**
+ * Converts a Route 53 record set. Returns `undefined` for other record types at the apex, such as MX, which can stay.
+ *
+ * @throws {ZonewrightError} `Conflict` for records that zonewright cannot replace
+ */
 export function leadingRecord(
   set: RecordSetSeen,
   environment: string,
@@ -44,22 +48,22 @@ export function leadingRecord(
   const what = type === undefined ? `${set.Type} records` : set.AliasTarget ? 'an alias' : 'weighted records';
   throw new ZonewrightError(
     'Conflict',
-    `Cannot promote zone "${zone}": "${name}" has ${what}, which somebody else must move first`,
+    `Cannot promote zone "${zone}": "${name}" has ${what}, which zonewright does not manage; move or delete that first`,
   );
 }
 
-/** `zone03` of `border.zone03.prod.example.com`. */
+/** Returns `zone03` for `border.zone03.prod.example.com`. */
 function zoneOfBorder(environment: string, values: readonly string[]): string | undefined {
   const [target] = values.map(plainName);
   const zone = target?.replace(/^border\./, '').replace(`.${environment}`, '');
   return target === `border.${zone}.${environment}` ? zone : undefined;
 }
 
-/** The zone that a record leads to; nothing where it is none of ours. */
+/** The zone that a record points at, or `undefined` if it points elsewhere. */
 export const zoneOf = (environment: string, { weighted, values }: LeadingRecord): string | undefined =>
   weighted?.identifier ?? zoneOfBorder(environment, values);
 
-/** Which zones the wildcard of an environment leads to, by these records. */
+/** The zones that the environment's wildcard record points at: the one with the most traffic, and any weights. */
 export function ledTo(
   environment: string,
   all: readonly LeadingRecord[],
@@ -76,15 +80,15 @@ export function ledTo(
   };
 }
 
-interface Moved {
+interface RecordChange {
   readonly records: readonly LeadingRecord[];
   readonly before: readonly LeadingRecord[];
 }
 
-/** What name servers shall answer once it is done: no values for what is gone, one of several where a name is shared. */
-export function answersOf({ records, before }: Moved) {
+/** The DNS answers to expect after the change. Deleted records have no values; weighted ones list alternatives in `or`. */
+export function answersOf({ records, before }: RecordChange) {
   const groups = Map.groupBy(records, ({ name, type }) => `${name} ${type}`);
-  const standing = [...groups.values()].flatMap(([first, ...others]) =>
+  const remaining = [...groups.values()].flatMap(([first, ...others]) =>
     first === undefined
       ? []
       : [
@@ -97,11 +101,12 @@ export function answersOf({ records, before }: Moved) {
         ],
   );
   const gone = before.filter((old) => !groups.has(`${old.name} ${old.type}`));
-  return [...standing, ...gone.map(({ name, type }) => ({ name, type, values: [] }))];
+  return [...remaining, ...gone.map(({ name, type }) => ({ name, type, values: [] }))];
 }
 
-/** True where nothing has to move. */
-export const leadsAlready = ({ records, before }: Moved): boolean => textOf(records) === textOf(before);
+/** Whether the records are already as planned. */
+export const leadsAlready = ({ records, before }: RecordChange): boolean =>
+  textOf(records) === textOf(before);
 const textOf = (records: readonly LeadingRecord[]): string =>
   records
     .map(({ name, type, ttlSeconds, values, weighted }) =>

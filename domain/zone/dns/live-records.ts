@@ -1,4 +1,4 @@
-/** Which names of an environment lead to a zone, whoever has put them there and wherever they are kept. */
+/** Finds the environment's DNS records that point at a zone, including records that zonewright did not create. */
 import type { Dns } from '../../network/dns.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { RecordSetSeen } from './environment-records.ts';
@@ -7,25 +7,25 @@ import { namesTo } from '../operations/promote.ts';
 import { reachOf } from '../layout/endpoints.ts';
 
 export interface StillLed {
-  /** The first of them. */
+  /** At most the first 20 names. */
   readonly names: readonly string[];
-  /** Where the records are not in the zone's account, and only DNS could be asked: whether it has answered. */
+  /** Set if the hosted zone is in another account, so that DNS was queried instead. Tells whether DNS responded. */
   readonly elsewhere?: 'answered' | 'silent';
 }
 
 export interface NameSources {
-  /** None where the hosted zone is gone. */
+  /** Returns an empty list if the hosted zone no longer exists. */
   readonly recordSets: (hostedZoneId: string) => Promise<readonly RecordSetSeen[]>;
   readonly dns: Pick<Dns, 'resolve'>;
   readonly signal: AbortSignal;
 }
 
-/** More names than this say nothing to anybody. */
-const MOST = 20;
+/** Keeps messages readable. */
+const MAX_NAMES = 20;
 
 /**
- * Reads the environment's hosted zone; where that is kept elsewhere, asks DNS for the wildcard, the domain itself and `known`.
- * A DNS that is silent keeps no zone from being destroyed: nothing could override that.
+ * Reads the environment's hosted zone. If that is in another account, resolves the wildcard, the apex and `known` instead.
+ * A DNS failure does not block destroying the zone, because the user would have no way to override it.
  */
 export async function stillLed(
   manifest: ZoneManifest,
@@ -35,17 +35,17 @@ export async function stillLed(
   const { environment, facts } = manifest;
   if (facts?.environmentHostedZoneId !== undefined) {
     const names = namesTo(manifest, await sources.recordSets(facts.environmentHostedZoneId));
-    return { names: [...new Set(names)].slice(0, MOST) };
+    return { names: [...new Set(names)].slice(0, MAX_NAMES) };
   }
   const asked = [...new Set([`*.${environment}`, environment, ...known])];
   const found = await Promise.all(asked.map((name) => resolvesTo(manifest, name, sources)));
   return {
-    names: asked.filter((_, at) => found[at]).slice(0, MOST),
+    names: asked.filter((_, at) => found[at]).slice(0, MAX_NAMES),
     elsewhere: found.includes(undefined) ? 'silent' : 'answered',
   };
 }
 
-/** Undefined where nobody answers. Any name has the answer of a wildcard. */
+/** Returns `undefined` if DNS does not respond. A wildcard is tested by resolving an arbitrary name under it. */
 async function resolvesTo(
   manifest: ZoneManifest,
   name: string,
@@ -62,16 +62,16 @@ async function resolvesTo(
   }
 }
 
-/** Why a zone must stay; nothing where no name is known to lead to it. */
+/** Why the zone cannot be destroyed, or `undefined` if no known record points at it. */
 export const stillLedText = ({ names }: StillLed): string | undefined =>
-  names.length === 0 ? undefined : `records of its environment lead to it: ${names.join(', ')}`;
+  names.length === 0 ? undefined : `DNS records of its environment point at it: ${names.join(', ')}`;
 
-/** What nobody here could see of the names, for those who approve; nothing where all records were read. */
+/** A warning about records that could not be checked, or `undefined` if all were read. */
 export function unseenText(zone: string, { elsewhere }: StillLed): string | undefined {
   if (elsewhere === undefined) return undefined;
   const why =
     elsewhere === 'silent'
-      ? 'DNS does not answer, so any of them'
-      : 'DNS was asked for the wildcard, the domain and "environment.names" alone, so others';
-  return `names of the environment are kept elsewhere, and ${why} may lead to ${zone}`;
+      ? 'DNS does not respond, so any of them'
+      : 'only the wildcard, the apex and "environment.names" were looked up, so others';
+  return `the environment's DNS records are hosted elsewhere, and ${why} may point at ${zone}`;
 }

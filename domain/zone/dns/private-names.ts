@@ -1,6 +1,6 @@
 /**
- * The names of machines in a private hosted zone, where the zone's file wants one. Those of services are not there: instances come
- * and go faster than Route 53 tells its servers.
+ * Machine names in an optional private hosted zone. Service names are not published there, because pods come and go
+ * faster than Route 53 propagates changes.
  */
 import { groupsOf } from '../../discovery/names.ts';
 import { output, type Output, type PlannedStep, type StepName } from '../../plan.ts';
@@ -9,8 +9,8 @@ import { VPC } from '../steps/network-steps.ts';
 
 const DOMAIN = 'zone.local';
 const PRIVATE_ZONE: StepName<'hosted-zone'> = 'dns/private-zone';
-/** Weighted records of one name: https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DNSLimitations.html */
-const MOST_IN_TURNS = 100;
+/** Limit on weighted records per name: https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DNSLimitations.html */
+const MAX_WEIGHTED_RECORDS = 100;
 
 export function privateZoneSteps({ spec, domain }: ZoneLayout): PlannedStep[] {
   if (spec.dns.privateZone !== true) return [];
@@ -19,7 +19,7 @@ export function privateZoneSteps({ spec, domain }: ZoneLayout): PlannedStep[] {
   return [{ step: PRIVATE_ZONE, kind: 'hosted-zone', name: domain, summary, plan }];
 }
 
-/** The same names that a border gives a machine. Each machine has records of its own, so that none is written by two. */
+/** The same names that the border's DNS server gives a machine. Each machine owns its records, so writes never conflict. */
 export function privateNameSteps(
   { spec, domain }: ZoneLayout,
   { name, role, slot, privateIp }: MachinePlan,
@@ -28,7 +28,7 @@ export function privateNameSteps(
   if (spec.dns.privateZone !== true) return [];
   const record = { type: 'A', ttlSeconds: spec.dns.ttlSeconds, values: [privateIp] } as const;
   const groups = groupsOf(name).map((group) => `${group}.${DOMAIN}`);
-  const shared = slot < MOST_IN_TURNS ? groups : [`${name}.${DOMAIN}`];
+  const shared = slot < MAX_WEIGHTED_RECORDS ? groups : [`${name}.${DOMAIN}`];
   const records = [
     ...[DOMAIN, ...groups].map((above) => ({ ...record, name: { ...instanceId, format: `{}.${above}` } })),
     ...shared.map((group) => ({ ...record, name: group, weighted: { identifier: name, weight: 1 } })),

@@ -1,11 +1,11 @@
-/** Names of an environment that lead to two zones, each for a part of those who come, as long as it is healthy. */
+/** Weighted DNS records that split an environment's traffic between two zones, with a health check for each. */
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { LeadingRecord } from './environment-records.ts';
 import { refsOf, type ZoneManifest } from '../state/manifest.ts';
 import { reachOf } from '../layout/endpoints.ts';
 
-/** Whether a zone takes connections at its borders, as the world sees it. */
+/** A Route 53 health check that connects to a zone's borders. */
 export interface ZoneCheck {
   readonly zone: string;
   readonly domain: string;
@@ -15,10 +15,10 @@ export interface ZoneCheck {
 const checkStep = (zone: string): StepName<'health-check'> => `environment/health-of-${zone}`;
 
 /**
- * Of each name the record of one zone with its share, beside that of the other with the rest.
+ * For each name, one record that gives the zone its share and one that gives the other zone the rest.
  *
- * @param alone records that would lead all to the zone
- * @param before what stands there
+ * @param alone the records that would send all traffic to the zone
+ * @param before the current records
  */
 export function sharedRecords(
   manifest: ZoneManifest,
@@ -35,7 +35,7 @@ export function sharedRecords(
     if (old.type !== record.type)
       throw new ZonewrightError(
         'Conflict',
-        `Cannot share the names of "${manifest.environment}": "${record.name}" leads to ${other} by ${old.type}, to ${manifest.zone} by ${record.type}`,
+        `Cannot split the traffic of "${manifest.environment}": "${record.name}" points at ${other} with record type ${old.type}, but at ${manifest.zone} with ${record.type}`,
       );
     return [
       { ...record, weighted: weighted(manifest.zone, share) },
@@ -44,7 +44,7 @@ export function sharedRecords(
   });
 }
 
-/** Checks that an earlier promotion of this zone has made: those of another zone go with that one. */
+/** Health checks from an earlier promotion of this zone. Another zone's checks are not reused: they are deleted with it. */
 function knownChecks({ made }: ZoneManifest) {
   const refs = refsOf(made);
   return (zone: string): { healthCheckId?: string } => {
@@ -53,7 +53,11 @@ function knownChecks({ made }: ZoneManifest) {
   };
 }
 
-/** What has to be made before the records that need it. @throws {ZonewrightError} `Conflict` for a zone without public ports */
+/**
+ * The health checks that must be created before these records.
+ *
+ * @throws {ZonewrightError} `Conflict` if the zone has no public port
+ */
 export function checksFor(manifest: ZoneManifest, records: readonly LeadingRecord[]): ZoneCheck[] {
   const lacking = records.flatMap(({ weighted }) =>
     weighted !== undefined && weighted.healthCheckId === undefined ? [weighted.identifier] : [],
@@ -62,7 +66,7 @@ export function checksFor(manifest: ZoneManifest, records: readonly LeadingRecor
   if (lacking.length > 0 && port === undefined)
     throw new ZonewrightError(
       'Conflict',
-      `Cannot look after zone "${manifest.zone}": its borders have no public port`,
+      `Cannot create a health check for zone "${manifest.zone}": its borders have no public port`,
     );
   return [...new Set(lacking)].map((zone) => ({
     zone,
@@ -76,11 +80,11 @@ export const checkSteps = (checks: readonly ZoneCheck[]): PlannedStep[] =>
     step: checkStep(zone),
     kind: 'health-check',
     name: domain,
-    summary: `having Route 53 look after ${domain}`,
+    summary: `creating a Route 53 health check for ${domain}`,
     plan: { domain, port },
   }));
 
-/** The same records with the checks that are made for them. */
+/** Adds the ids of the health checks that are yet to be created to weighted records. */
 export const withChecks = (records: readonly LeadingRecord[]) =>
   records.map(({ weighted, ...record }) =>
     weighted === undefined

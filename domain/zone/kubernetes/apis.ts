@@ -46,7 +46,7 @@ const definitionSchema = z.object({
 export const isDefinition = ({ apiVersion, kind }: KubernetesObject): boolean =>
   kind === 'CustomResourceDefinition' && apiVersion.startsWith('apiextensions.k8s.io/');
 
-/** What a CustomResourceDefinition adds; nothing for any other object. */
+/** The APIs that a CustomResourceDefinition adds. Empty for any other object. */
 export function definedApis(object: KubernetesObject): string[] {
   const spec = isDefinition(object) ? definitionSchema.safeParse(object['spec']).data : undefined;
   if (spec === undefined) return [];

@@ -1,27 +1,27 @@
-/** What controllers inside a cluster have made in the account: no manifest lists it, and it outlives the machines. */
+/** AWS resources that in-cluster controllers created. The manifest does not list them, and they outlive the machines. */
 import { ZonewrightError } from '../../errors.ts';
 
-/** On a PersistentVolume or its claim: `true` where what is on it can be made anew. */
+/** Set to `true` on a PersistentVolume or its claim to declare that its data can be recreated. */
 export const RECREATABLE_ANNOTATION = 'zonewright.dev/recreatable';
 
 export interface PersistentVolume {
   readonly volume: string;
   /** Namespace and name of the claim that uses it: `default/data-db-0`. */
   readonly claim?: string;
-  /** Whether somebody has declared that what is on it can be made anew. */
+  /** Whether the volume or its claim is annotated as recreatable. */
   readonly recreatable: boolean;
 }
 
-/** Few words, however much there is. */
+/** A summary whose size does not grow with the cluster. */
 export interface ClusterMade {
   readonly volumes: number;
-  /** Volumes whose loss nobody has agreed to, as a person reads them; absent where there are none. */
+  /** Names of the volumes that are not annotated as recreatable, for display. Absent if there are none. */
   readonly kept?: string;
-  /** Services that have a load balancer of the cloud. */
+  /** Number of Services that have a cloud load balancer. */
   readonly loadBalancers: number;
 }
 
-/** More names than this say nothing to anybody. */
+/** Keeps messages readable. */
 const SHOWN = 20;
 
 export function clusterMade(volumes: readonly PersistentVolume[], loadBalancers: number): ClusterMade {
@@ -36,14 +36,17 @@ export function clusterMade(volumes: readonly PersistentVolume[], loadBalancers:
 }
 
 /**
- * @param made absent where nobody in the zone answers
- * @throws {ZonewrightError} `Conflict` naming volumes that another zone would not have
+ * @param resources `undefined` if the zone's Temporal worker is not responding
+ * @throws {ZonewrightError} `Conflict` listing the volumes whose data would be lost
  */
-export function mustBeRecreatable(zone: string, made: ClusterMade | undefined): void {
-  const kept = made === undefined ? 'nobody there says which it has' : made.kept;
+export function mustBeRecreatable(zone: string, resources: ClusterMade | undefined): void {
+  const kept =
+    resources === undefined
+      ? "unknown, because the zone's Temporal worker is not responding"
+      : resources.kept;
   if (kept === undefined) return;
   throw new ZonewrightError(
     'Conflict',
-    `Cannot upgrade zone "${zone}": what is on its volumes would be lost: ${kept}; where it can be made anew, annotate them or their claims with ${RECREATABLE_ANNOTATION}=true`,
+    `Cannot upgrade zone "${zone}": the data on its volumes would be lost: ${kept}; if it can be recreated, annotate the volumes or their claims with ${RECREATABLE_ANNOTATION}=true`,
   );
 }

@@ -1,6 +1,6 @@
 /**
- * What disruption budgets say about a pod, as the API server reads them when it is asked to evict one
- * (`pkg/registry/core/pod/storage/eviction.go` of Kubernetes 1.36), and in its words.
+ * Evaluates PodDisruptionBudgets the way the API server does for an eviction, with the same messages
+ * (`pkg/registry/core/pod/storage/eviction.go` in Kubernetes 1.36).
  */
 import { hasEnded, type PodView } from './pods.ts';
 
@@ -16,30 +16,30 @@ export interface LabelSelector {
 export interface BudgetView {
   /** `<namespace>/<name>` */
   readonly budget: string;
-  /** Without one it counts no pod; an empty one counts all of its namespace. */
+  /** A missing selector matches no pods. An empty one matches all pods in the namespace. */
   readonly selector?: LabelSelector;
   readonly allowed: number;
   readonly healthy: number;
   readonly desired: number;
-  /** `AlwaysAllow`: pods that are not ready may go, however few others there are. */
+  /** True for `unhealthyPodEvictionPolicy: AlwaysAllow`: unready pods can always be evicted. */
   readonly freesUnready: boolean;
-  /** False while the controller has not yet counted for what the budget says now. */
+  /** False until the controller has updated the status for the current spec. */
   readonly counted: boolean;
-  /** Why the controller cannot count. */
+  /** Why the controller failed to compute the status. */
   readonly failure?: string;
 }
 
 const namespaceOf = (path: string): string => path.slice(0, path.indexOf('/'));
 const nameOf = (path: string): string => path.slice(path.indexOf('/') + 1);
 
-/** Budgets that count the pod. */
+/** The budgets whose selectors match the pod. */
 export const budgetsOf = (pod: PodView, budgets: readonly BudgetView[]): BudgetView[] =>
   budgets.filter(
     ({ budget, selector }) =>
       namespaceOf(budget) === namespaceOf(pod.pod) && selector !== undefined && selects(selector, pod.labels),
   );
 
-/** Why an eviction of the pod would be refused now; `undefined` when its budgets let it go. */
+/** Why an eviction of the pod would be refused now, or `undefined` if its budgets allow it. */
 export function refusedBy(pod: PodView, budgets: readonly BudgetView[]): string | undefined {
   if (hasEnded(pod) || pod.phase === 'Pending' || pod.endsBy !== undefined) return undefined;
   const [budget, ...others] = budgetsOf(pod, budgets);
@@ -52,9 +52,9 @@ export function refusedBy(pod: PodView, budgets: readonly BudgetView[]): string 
   return allowed > 0 ? undefined : needs(budget);
 }
 
-/** The API server says no more than that there are several, for ever. */
+/** The API server always refuses this case, and its own message does not name the budgets. */
 const tooMany = (budgets: readonly BudgetView[]): string =>
-  `It has more than one disruption budget, with which nothing is evicted: ${budgets.map(({ budget }) => nameOf(budget)).join(', ')}`;
+  `It has more than one disruption budget, so it cannot be evicted: ${budgets.map(({ budget }) => nameOf(budget)).join(', ')}`;
 
 export const needs = ({
   budget,

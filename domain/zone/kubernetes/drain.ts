@@ -1,14 +1,14 @@
-/** What a node carries and what keeps it there: pure, from what the API server says. */
+/** Pure functions that decide which pods a drain moves and which ones block it. */
 import { budgetsOf, needs, refusedBy, type BudgetView } from './disruption-budgets.ts';
 import { hasEnded, mustGo, serves, type PodView } from './pods.ts';
 
-/** A pod that does not leave by itself now, and why. */
+/** A pod that currently blocks a drain. */
 export interface Blocked {
   /** `<namespace>/<name>` */
   readonly pod: string;
   /**
-   * What it is kept by. `eviction`: it may not be evicted, and could be deleted; `routers`: they still send requests to
-   * it; `end`: it was asked to end and has not.
+   * What blocks it. `eviction`: a disruption budget forbids evicting it, though it could be deleted. `routers`: routers
+   * still send requests to it. `end`: it is still terminating after its grace period.
    */
   readonly by: 'eviction' | 'routers' | 'end';
   /** "The disruption budget web needs 2 healthy pods and has 2 currently" */
@@ -16,17 +16,17 @@ export interface Blocked {
 }
 
 export interface NodeLoad {
-  /** Pods that do not leave by themselves; named first, wherever a load is shown. */
+  /** Pods that block the drain. */
   readonly blocked: readonly Blocked[];
-  /** Pods that are evicted. */
+  /** Pods to evict. */
   readonly evict: readonly string[];
-  /** Those of them that nobody makes anew elsewhere: they are lost. */
+  /** The evicted pods that have no controller, and so will not be recreated. */
   readonly lost: readonly string[];
-  /** Those of them whose local volumes (emptyDir) are lost with them. */
+  /** The evicted pods that lose data in emptyDir volumes. */
   readonly emptied: readonly string[];
-  /** Services that have instances among them. */
+  /** Services that have instances among the evicted pods. */
   readonly services: readonly string[];
-  /** Pods that stay until the machine goes: of DaemonSets, and of the kubelet itself. */
+  /** Pods that stay until the machine is terminated: DaemonSet pods and static pods. */
   readonly stay: readonly string[];
 }
 
@@ -46,44 +46,48 @@ export function loadOf(pods: readonly PodView[], budgets: readonly BudgetView[],
   };
 }
 
-/** A kubelet says that a pod has ended this long after its time was over, at the latest. */
+/** How long after the grace period a kubelet may take to report that a pod has terminated. */
 const CONFIRMED_MS = 10_000;
 
-/** Until when a pod that was asked to end may take; nobody has to decide anything about it before. */
+/** The time after which a terminating pod counts as stuck. */
 export const endsUntil = (endsBy: string): string =>
   new Date(Date.parse(endsBy) + CONFIRMED_MS).toISOString();
 
-/** A pod whose time to end is over, and who holds it. */
+/** Reports a pod that is stuck terminating, with the finalizers that hold it. */
 export function overdue({ pod, endsBy, finalizers }: PodView, now: number): Blocked | undefined {
   if (endsBy === undefined || Date.parse(endsUntil(endsBy)) > now) return undefined;
   const held = finalizers.length > 0 ? `; finalizer ${finalizers.join(', ')} holds it` : '';
-  return { pod, by: 'end', because: `it was to end by ${endsBy}, and its node has not said so${held}` };
+  return {
+    pod,
+    by: 'end',
+    because: `it should have terminated by ${endsBy}, but its node has not confirmed that${held}`,
+  };
 }
 
-/** The same for the same pods and reasons: tells whether what blocks has changed. */
+/** An order-independent key, for detecting a change in the blocked pods or their reasons. */
 export const blockedKey = (blocked: readonly Blocked[]): string =>
   blocked
     .map(({ pod, because }) => `${pod} ${because}`)
     .toSorted()
     .join('\n');
 
-/** "default/web-1: The disruption budget web needs 2 healthy pods and has 2 currently" for each, at most so many. */
+/** Lists at most `most` pods: "default/web-1: The disruption budget web needs 2 healthy pods and has 2 currently". */
 export function blockedText(blocked: readonly Blocked[], most = 5): string {
-  const said = blocked.slice(0, most).map(({ pod, because }) => `${pod}: ${because}`);
-  const more = blocked.length - said.length;
-  return [...said, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
+  const lines = blocked.slice(0, most).map(({ pod, because }) => `${pod}: ${because}`);
+  const more = blocked.length - lines.length;
+  return [...lines, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
 }
 
-/** What comes next for an instance that routers know: they forget it first, or it goes at once, or it stays for now. */
+/** The next step for a service instance: deregister it from the routers, evict it at once, or wait. */
 export type NextStep = 'withdraw' | 'evict' | Blocked;
 
 /**
- * Which instances of services may be withdrawn together. A withdrawn one is no longer ready, so budgets would let it go:
- * they are asked here, before. And they are told late what was withdrawn, so the instances themselves are counted, too.
+ * Decides which service instances can be deregistered together. A deregistered instance is no longer ready, so its budget
+ * would no longer protect it; budgets are therefore checked here first. Their status lags, so instances are counted too.
  *
- * @param going instances that are still announced and have to go
- * @param instances of all services of the zone, those that go included
- * @param skipBudgets only the last that serves is spared then, while others are on their way
+ * @param going registered instances that must leave the node
+ * @param instances all service instances of the zone, including `going`
+ * @param skipBudgets ignore budgets, and keep only the last serving instance while replacements are starting
  */
 export function planWithdrawals(
   going: readonly PodView[],
@@ -96,16 +100,16 @@ export function planWithdrawals(
   for (const pod of going) {
     const others = instances.filter(({ service, uid }) => service === pod.service && uid !== pod.uid);
     const serving = others.filter((other) => serves(other) && !withdrawn.has(other.uid));
-    const because = skipBudgets ? undefined : keeps(pod, serving, budgets);
-    const step = because === undefined ? next(pod, serving, others) : blocked(pod, 'eviction', because);
+    const because = skipBudgets ? undefined : budgetRefusal(pod, serving, budgets);
+    const step = because === undefined ? nextStep(pod, serving, others) : blocked(pod, 'eviction', because);
     if (step === 'withdraw') withdrawn.add(pod.uid);
     steps.set(pod.uid, step);
   }
   return steps;
 }
 
-/** Why budgets do not let an instance be withdrawn while so many others serve. */
-function keeps(
+/** Why a budget forbids deregistering the pod, given the other instances that are serving. */
+function budgetRefusal(
   pod: PodView,
   serving: readonly PodView[],
   budgets: readonly BudgetView[],
@@ -118,12 +122,16 @@ function keeps(
   return counted >= budget.desired ? undefined : needs({ ...budget, healthy: counted + 1 });
 }
 
-/** Routers never forget the last instance of a service. Where no other is to come, nothing is gained by waiting. */
-function next(pod: PodView, serving: readonly PodView[], others: readonly PodView[]): NextStep {
+/** Routers never drop the last instance of a service. If no replacement is coming, waiting gains nothing. */
+function nextStep(pod: PodView, serving: readonly PodView[], others: readonly PodView[]): NextStep {
   if (!serves(pod) || serving.length > 0) return 'withdraw';
   const coming = others.find((other) => !hasEnded(other));
   if (coming === undefined) return 'evict';
-  return blocked(pod, 'routers', `it is the last of ${pod.service} that serves, until ${coming.pod} does`);
+  return blocked(
+    pod,
+    'routers',
+    `it is the last serving instance of ${pod.service}; waiting for ${coming.pod} to serve`,
+  );
 }
 
 const blocked = ({ pod }: PodView, by: Blocked['by'], because: string): Blocked => ({ pod, by, because });

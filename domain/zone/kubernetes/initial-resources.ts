@@ -1,40 +1,57 @@
-/** What a zone's Kubernetes begins with: objects that are applied once the zone works, and waited for before it counts as up. */
+/** A zone's initial Kubernetes resources. They are applied once the cluster works, and must be ready before it is active. */
 import { z } from 'zod';
 import { text } from '../spec/fields.ts';
 import { CLOUD_ROLES, type CloudRole } from '../spec/cloud-roles.ts';
 
-/** What Helm accepts as the name of a release. */
+/** A valid Helm release name. */
 const NAME = /^[a-z0-9]([a-z0-9.-]{0,51}[a-z0-9])?$/;
 const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
 const source = z
   .strictObject({
-    name: text(NAME, 'lower-case letters, digits, dashes and dots, at most 53, e.g. "metrics-server"'),
+    name: text(NAME, 'lower-case letters, digits, dashes and dots, at most 53, e.g. "metrics-server"').meta({
+      description: 'Unique name of the entry. For a chart, this is the Helm release name.',
+    }),
     path: text(
       /^(?!https?:\/\/[^/]*@).*\S/,
       'a manifest, a folder or a pattern, relative to this file, or an https:// URL without credentials',
-    ).optional(),
+    )
+      .optional()
+      .meta({
+        description:
+          'A manifest, folder or glob pattern relative to this file, or an https:// URL. Set either "path" or "chart".',
+      }),
     chart: text(
       /^[^\s-].*$/,
       'a Helm chart: its folder or archive, relative to this file, or an oci:// or https:// URL',
-    ).optional(),
+    )
+      .optional()
+      .meta({
+        description: 'A Helm chart: a folder or archive relative to this file, or an oci:// or https:// URL.',
+      }),
     values: z
       .record(z.string(), z.json())
       .optional()
-      .meta({ description: 'Of the chart. Stored with the zone, unless the chart renders a Secret.' }),
+      .meta({
+        description:
+          'Helm values. They are stored with the zone, unless the chart renders a Secret. Default: the chart’s own.',
+      }),
     role: z.enum(CLOUD_ROLES).optional().meta({
       description:
-        'Workers may do in AWS what this controller needs. Its pods get "hostNetwork", and so their credentials.',
+        'Grants worker nodes the IAM permissions that this controller needs. Its pods get "hostNetwork" so that they can use the node’s credentials. Default: none.',
     }),
     namespace: text(NAMESPACE, 'the name of a namespace, e.g. "kube-system"')
       .default('default')
-      .meta({ description: 'Of what names none. Made, where no manifest makes it.' }),
+      .meta({
+        description:
+          'Namespace for objects that do not set one. It is created unless a manifest creates it. Default: "default".',
+      }),
   })
   .refine(({ path, chart }) => (path === undefined) !== (chart === undefined), {
     error: 'exactly one of path, chart',
   })
   .refine(({ chart, values }) => chart !== undefined || values === undefined, {
-    error: 'nothing: only a chart has values',
+    error: 'no value: "values" requires "chart"',
     path: ['values'],
   });
 export type ResourceSource = z.output<typeof source>;
@@ -42,20 +59,20 @@ export type ResourceSource = z.output<typeof source>;
 export const resourcesSchema = z
   .array(source, { error: 'a list of manifests and charts' })
   .max(50)
-  .refine((all) => new Set(all.map(({ name }) => name)).size === all.length, { error: 'each name once' })
+  .refine((all) => new Set(all.map(({ name }) => name)).size === all.length, { error: 'unique names' })
   .optional()
   .meta({
     description:
-      'What runs in the zone from the start: network policies, metrics, storage. Applied in this order when it is created.',
+      'Manifests and Helm charts to apply, in this order, when the zone is created: for example network policies, metrics or storage drivers. Default: none.',
   });
 
-/** Read, and found in the zone store by its hash. */
+/** A rendered entry of `resources`. Its objects are in the zone store under `digest`. */
 export const renderedSchema = z.strictObject({
   name: z.string().min(1),
   digest: z.string().regex(/^[0-9a-f]{64}$/, 'a SHA-256'),
-  /** How many objects of each kind. */
+  /** Number of objects of each kind. */
   kinds: z.record(z.string(), z.int().min(1)),
-  /** How many stages the border reads from the store. Absent where the objects are sent to it, as to a border of 0.2.0. */
+  /** Number of stages that the border reads from the zone store. Absent if the objects are sent inline, as for 0.2.0. */
   stages: z.int().min(0).optional(),
 });
 export type RenderedResources = z.output<typeof renderedSchema>;
@@ -64,7 +81,7 @@ export const renderedKey = (digest: string): string => `resources/${digest}.json
 
 export const MAX_RENDERED_BYTES = 64 * 2 ** 20;
 
-/** What every Kubernetes object has. */
+/** The fields that every Kubernetes object must have. */
 export const objectSchema = z.looseObject({
   apiVersion: z.string({ error: 'e.g. "apps/v1"' }).min(1),
   kind: z.string({ error: 'e.g. "Deployment"' }).min(1),
@@ -78,22 +95,22 @@ export const objectSchema = z.looseObject({
 });
 export type KubernetesObject = z.output<typeof objectSchema>;
 
-/** Which pods call AWS. Those of the EBS driver on each node do not, and have the same ports as its controller. */
-const CALLING: Readonly<Record<CloudRole, readonly string[]>> = {
+/** The workloads that call AWS. The EBS driver's node pods do not, and they use the same ports as its controller. */
+const AWS_CALLERS: Readonly<Record<CloudRole, readonly string[]>> = {
   'cloud-controller': ['DaemonSet', 'Deployment'],
   'ebs-csi': ['Deployment'],
 };
 const workload = z.looseObject({ template: z.looseObject({ spec: z.looseObject({}) }) });
 
-/** Only what is in the network of its node reaches the credentials of that; the chart of the EBS driver has no value for it. */
+/** Sets `hostNetwork`, which pods need to reach the node's AWS credentials. The EBS driver's chart has no value for it. */
 export function withRole(object: KubernetesObject, role: CloudRole | undefined): KubernetesObject {
   const spec = workload.safeParse(object['spec']).data;
-  if (role === undefined || spec === undefined || !CALLING[role].includes(object.kind)) return object;
+  if (role === undefined || spec === undefined || !AWS_CALLERS[role].includes(object.kind)) return object;
   const pod = { ...spec.template.spec, hostNetwork: true };
   return { ...object, spec: { ...spec, template: { ...spec.template, spec: pod } } };
 }
 
-/** What identifies one. */
+/** Identifies a Kubernetes object. */
 export interface ObjectRef {
   readonly apiVersion: string;
   readonly kind: string;
@@ -101,7 +118,7 @@ export interface ObjectRef {
   readonly namespace?: string | undefined;
 }
 
-/** @param namespace of an object that names none */
+/** @param namespace the default for an object that sets none */
 export const refOf = ({ apiVersion, kind, metadata }: KubernetesObject, namespace: string): ObjectRef => ({
   apiVersion,
   kind,

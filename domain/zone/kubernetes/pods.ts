@@ -1,48 +1,45 @@
-/** A pod as a drain reads it. */
+/** The fields of a pod that a drain needs. */
 export interface PodView {
   /** `<namespace>/<name>` */
   readonly pod: string;
   readonly uid: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Kind of the controller that makes it anew elsewhere; absent where nobody does. */
+  /** Kind of the pod's controller. Absent if it has none. */
   readonly controller?: string;
-  /** Made by the kubelet itself from a file: the API server cannot move it. */
+  /** True for a static pod, which the kubelet runs from a file and the API server cannot evict. */
   readonly mirror: boolean;
   /** `Pending`, `Running`, `Succeeded`, `Failed`, `Unknown` */
   readonly phase: string;
   readonly ready: boolean;
-  /** Until when it may take to end, ISO 8601; absent while nobody has asked it to. */
+  /** End of the termination grace period, ISO 8601. Absent unless the pod is being deleted. */
   readonly endsBy?: string;
   readonly finalizers: readonly string[];
-  /** True when it has volumes that are emptied with it. */
+  /** True if it has emptyDir volumes. */
   readonly emptied: boolean;
   /** ISO 8601 */
   readonly createdAt: string;
-  /** Service of which it is an instance. */
+  /** The service that the pod is an instance of. */
   readonly service?: string;
-  /** True when routers are to forget it. */
+  /** True if it has been marked for removal from the routers. */
   readonly withdrawn: boolean;
 }
 
 export const hasEnded = ({ phase }: PodView): boolean => phase === 'Succeeded' || phase === 'Failed';
 
-/** True while it may be sent requests. */
+/** Whether the pod may receive requests. */
 export const serves = ({ ready, withdrawn, endsBy }: PodView): boolean =>
   ready && !withdrawn && endsBy === undefined;
 
-/**
- * True for what a drain has to move. A pod that has ended is in nobody's way, whoever keeps its object; one of a
- * DaemonSet would be made anew right here.
- */
+/** Whether a drain must evict the pod. Finished pods need no eviction, and DaemonSet pods would come back on this node. */
 export const mustGo = (pod: PodView): boolean =>
   !pod.mirror && !hasEnded(pod) && pod.controller !== 'DaemonSet';
 
-/** Clocks of API server and workflows may differ by this much, milliseconds. */
-const CLOCKS_MS = 10_000;
+/** Allowed clock skew between the API server and the workflow. */
+const CLOCK_SKEW_MS = 10_000;
 
 /**
- * True for a pod that came although the node takes none any more: it tolerates that, and would come again however often
- * it is evicted. It goes with the machine, as pods of DaemonSets do.
+ * Whether the pod was scheduled after the node was cordoned. It must tolerate the cordon, so it would return after every
+ * eviction. Like a DaemonSet pod, it stays until the machine is terminated.
  */
 export const cameLater = ({ createdAt }: PodView, cordonedAt: string): boolean =>
-  Date.parse(createdAt) > Date.parse(cordonedAt) + CLOCKS_MS;
+  Date.parse(createdAt) > Date.parse(cordonedAt) + CLOCK_SKEW_MS;

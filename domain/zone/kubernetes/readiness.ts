@@ -1,9 +1,9 @@
-/** When something that Kubernetes was told is done, by what the object says of itself. */
+/** Decides from an object's status whether it is ready or has failed. */
 import { z } from 'zod';
 import { refOf, type KubernetesObject, type ObjectRef } from './initial-resources.ts';
 
 const count = z.int().default(0);
-const seenSchema = z.object({
+const objectStateSchema = z.object({
   metadata: z.object({ generation: count }).prefault({}),
   spec: z
     .object({
@@ -28,28 +28,31 @@ const seenSchema = z.object({
     })
     .prefault({}),
 });
-type Seen = z.output<typeof seenSchema>;
+type ObjectState = z.output<typeof objectStateSchema>;
 
-const replicas = ({ spec, status }: Seen) =>
-  lacking(Math.min(status.updatedReplicas, status.availableReplicas), spec.replicas);
-const lacking = (available: number, wanted: number) =>
+const replicas = ({ spec, status }: ObjectState) =>
+  availabilityProblem(Math.min(status.updatedReplicas, status.availableReplicas), spec.replicas);
+const availabilityProblem = (available: number, wanted: number) =>
   available >= wanted ? undefined : `${available} of ${wanted} pods are available`;
 const condition =
   (type: string) =>
-  ({ status: { conditions } }: Seen) => {
+  ({ status: { conditions } }: ObjectState) => {
     const found = conditions.find((one) => one.type === type);
     return found?.status === 'True'
       ? undefined
       : `it is not ${type}${found?.message ? `: ${found.message}` : ''}`;
   };
 
-/** By API group and kind: a custom resource may be called `Job` or `Deployment`, too. */
-const UNREADY: Readonly<Record<string, (seen: Seen) => string | undefined>> = {
-  'apps/Deployment': (seen) => (seen.spec.paused ? undefined : replicas(seen)),
+/** Keyed by API group and kind, because a custom resource can also be called `Job` or `Deployment`. */
+const UNREADY: Readonly<Record<string, (state: ObjectState) => string | undefined>> = {
+  'apps/Deployment': (state) => (state.spec.paused ? undefined : replicas(state)),
   'apps/StatefulSet': replicas,
   'apps/DaemonSet': ({ status }) =>
-    lacking(Math.min(status.updatedNumberScheduled, status.numberAvailable), status.desiredNumberScheduled),
-  'batch/Job': (seen) => (seen.spec.suspend ? undefined : condition('Complete')(seen)),
+    availabilityProblem(
+      Math.min(status.updatedNumberScheduled, status.numberAvailable),
+      status.desiredNumberScheduled,
+    ),
+  'batch/Job': (state) => (state.spec.suspend ? undefined : condition('Complete')(state)),
   'apiextensions.k8s.io/CustomResourceDefinition': condition('Established'),
   'apiregistration.k8s.io/APIService': condition('Available'),
 };
@@ -58,36 +61,40 @@ type Typed = Pick<ObjectRef, 'apiVersion' | 'kind'>;
 const groupKind = ({ apiVersion, kind }: Typed): string =>
   `${apiVersion.slice(0, apiVersion.lastIndexOf('/') + 1)}${kind}`;
 
-/** Those whose controllers say how far they are. */
+/** Kinds whose controllers report `observedGeneration`. */
 const OBSERVED = ['apps/Deployment', 'apps/StatefulSet', 'apps/DaemonSet'];
 
-/** True for kinds that are not done once they are there. */
+/** Whether objects of this kind must be waited for after they are applied. */
 export const becomesReady = (type: Typed): boolean => Object.hasOwn(UNREADY, groupKind(type));
 
 /** The kinds of hooks that Helm waits for. No other pod is waited for. */
 export const runsToCompletion = (type: Typed): boolean => ['batch/Job', 'Pod'].includes(groupKind(type));
 
-/** Those that may fall ill after they were ready. @param namespace of objects that name none */
+/**
+ * The objects that can become unhealthy after they were ready.
+ *
+ * @param namespace the default for objects that set none
+ */
 export const lastingOf = (objects: readonly KubernetesObject[], namespace: string): ObjectRef[] =>
   objects
     .filter((object) => [...OBSERVED, 'apiregistration.k8s.io/APIService'].includes(groupKind(object)))
     .map((object) => refOf(object, namespace));
 
-/** Why an object is not ready yet; undefined when it is. A job may be gone by then: `ttlSecondsAfterFinished` of its own. */
+/** Why an object is not ready, or `undefined` if it is. A missing Job counts as done, due to `ttlSecondsAfterFinished`. */
 export function unready(type: Typed, object: unknown): string | undefined {
-  if (object === undefined) return groupKind(type) === 'batch/Job' ? undefined : 'it is not there';
-  const seen = seenSchema.parse(object);
+  if (object === undefined) return groupKind(type) === 'batch/Job' ? undefined : 'it does not exist';
+  const state = objectStateSchema.parse(object);
   if (groupKind(type) === 'Pod')
-    return seen.status.phase === 'Succeeded' ? undefined : `it is ${seen.status.phase}`;
-  if (OBSERVED.includes(groupKind(type)) && seen.status.observedGeneration < seen.metadata.generation)
+    return state.status.phase === 'Succeeded' ? undefined : `it is ${state.status.phase}`;
+  if (OBSERVED.includes(groupKind(type)) && state.status.observedGeneration < state.metadata.generation)
     return 'no controller has seen it yet';
-  return UNREADY[groupKind(type)]?.(seen);
+  return UNREADY[groupKind(type)]?.(state);
 }
 
-/** Why a job or a pod has failed for good; undefined while it may still succeed. */
+/** Why a Job or pod has failed permanently, or `undefined` if it can still succeed. */
 export function failureOf(type: Typed, object: unknown): string | undefined {
   if (object === undefined || !runsToCompletion(type)) return undefined;
-  const { phase, message, conditions } = seenSchema.parse(object).status;
+  const { phase, message, conditions } = objectStateSchema.parse(object).status;
   const failed = conditions.find((one) => one.type === 'Failed' && one.status === 'True');
   if (phase !== 'Failed' && failed === undefined) return undefined;
   return failed?.message || message || 'see its logs';

@@ -8,14 +8,14 @@ import type { KubernetesObject, ResourceSource } from './initial-resources.ts';
 /** The id under which a border asks the signer for them. No service can have this name. */
 export const RESOURCE_SECRETS = 'initial_resources';
 
-/** Below `secrets/`, which the signer may read, but out of reach of the names that services can give. */
+/** Under `secrets/`, which the signer may read. No service's secret name can map to this folder. */
 export const resourceSecretsFolder = (zone: string): string => `secrets/resources/${zone}/`;
 export const resourceSecretsKey = (zone: string): string => `${resourceSecretsFolder(zone)}objects.sealed`;
 
-/** The unsealed text: by the digest of each entry, a JSON list of its sealed objects. */
+/** The decrypted content: for each entry's digest, a JSON list of its sealed objects. */
 export const resourceSecretsSchema = z.record(z.string(), z.string());
 
-/** Of the sealed objects of all entries, as JSON. */
+/** Limit on the JSON size of the sealed objects of all entries together. */
 export const MAX_SEALED_BYTES = 16 * 2 ** 20;
 
 /** An empty service account token holds nothing secret: Kubernetes fills it. */
@@ -28,8 +28,8 @@ const isMap = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /**
- * What the stored document has in place of an object of an entry with Secrets; `undefined` if it needs no sealing. A Secret
- * keeps its name, type and keys. Its annotations go too, since that of `kubectl apply` repeats the content.
+ * The placeholder to store for an object of an entry that has Secrets, or `undefined` if it needs no sealing. A Secret keeps
+ * only its name, type and keys. Its annotations are dropped, because the one from `kubectl apply` repeats the content.
  */
 export function placeholderFor(object: KubernetesObject): KubernetesObject | undefined {
   if (!isSecret(object)) return withoutDerived(object) as KubernetesObject | undefined;
@@ -66,7 +66,7 @@ function withoutDerived(value: unknown, field = '', parent = ''): unknown {
 
 const WITHHELD = 'zonewright.dev/withheld';
 
-/** A chart's values may be the content of its Secrets, and histories and the manifest keep the zone's specification. */
+/** Hides a chart's values. They can contain secrets, and the zone spec is saved in histories and in the manifest. */
 export const withValuesWithheld = (source: ResourceSource): ResourceSource =>
   source.values === undefined ? source : { ...source, values: { [WITHHELD]: true } };
 

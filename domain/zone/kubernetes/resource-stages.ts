@@ -4,7 +4,7 @@ import { definedApis, isDefinition } from './apis.ts';
 import { becomesReady, runsToCompletion } from './readiness.ts';
 
 export interface Hook<T> {
-  /** More than one where the hook is a list. */
+  /** Has several objects if the hook is a `List`. */
   readonly objects: readonly T[];
   readonly deleteBefore: boolean;
   readonly deleteAfter: boolean;
@@ -19,7 +19,7 @@ export interface Installation<T> {
   readonly postInstall?: readonly Hook<T>[];
 }
 
-/** One activity, which may be repeated, and one wait. The numbers are positions in the list of objects. */
+/** One idempotent activity followed by one wait. The numbers are indices into the document's objects. */
 export interface Stage {
   /** `create` leaves an existing object as it is. `delete` returns when the objects are gone. */
   readonly action: 'apply' | 'create' | 'delete';
@@ -28,9 +28,9 @@ export interface Stage {
   readonly awaited: readonly number[];
 }
 
-/** As it is stored. 0.2.0 wrote only the first two fields. */
+/** The stored form of a rendered entry. 0.2.0 wrote only the first two fields. */
 export interface RenderedDocument {
-  /** Of objects that name none. */
+  /** The default for objects that set no namespace. */
   readonly namespace: string;
   /** In the order in which they are applied. */
   readonly objects: readonly KubernetesObject[];
@@ -43,7 +43,7 @@ export interface RenderedDocument {
 
 export type StagedDocument = Required<Omit<RenderedDocument, 'sealed'>>;
 
-interface Found {
+interface SourcedObject {
   readonly object: KubernetesObject;
   readonly origin: string;
 }
@@ -51,13 +51,13 @@ interface Found {
 /** The origin of the namespace that an entry names and no manifest creates. */
 export const IMPLIED = 'the zone file';
 
-/** So many requests fit into one attempt of an activity. */
+/** The number of requests that fit into one activity attempt. */
 const STAGE_OBJECTS = 100;
 
 const isNamespace = ({ apiVersion, kind }: KubernetesObject): boolean =>
   apiVersion === 'v1' && kind === 'Namespace';
 
-/** What an object makes possible for others: a namespace, or kinds. */
+/** What an object provides to other objects: a namespace, or the APIs of a CRD. */
 export const providedBy = (object: KubernetesObject): string[] =>
   isNamespace(object) ? [`namespace ${object.metadata.name}`] : definedApis(object);
 
@@ -67,26 +67,26 @@ const neededBy = (object: KubernetesObject, namespace: string): string[] =>
     : [`namespace ${object.metadata.namespace ?? namespace}`, `${object.apiVersion}/${object.kind}`];
 
 /** Keeps the order, except that a namespace or definition moves ahead of the first object that needs it, where kubectl would fail. */
-function inOrder(all: readonly Found[], namespace: string): Found[] {
+function inOrder(all: readonly SourcedObject[], namespace: string): SourcedObject[] {
   const providers = new Map(
     all.toReversed().flatMap((found) => providedBy(found.object).map((what) => [what, found] as const)),
   );
-  const needed = ({ object }: Found): Found[] =>
+  const needed = ({ object }: SourcedObject): SourcedObject[] =>
     neededBy(object, namespace).flatMap((what) => providers.get(what) ?? []);
   return [...new Set(all.flatMap((found) => [...needed(found), found]))];
 }
 
 class StageList {
-  readonly found: Found[] = [];
+  readonly found: SourcedObject[] = [];
   readonly stages: { readonly action: Stage['action']; objects: number[]; awaited: number[] }[] = [];
 
-  /** Gives objects their positions. */
-  add(all: readonly Found[]): number[] {
+  /** Appends objects and returns their indices. */
+  add(all: readonly SourcedObject[]): number[] {
     return all.map((one) => this.found.push(one) - 1);
   }
 
   select(positions: readonly number[], test: (object: KubernetesObject) => boolean): number[] {
-    return positions.filter((at) => test((this.found[at] as Found).object));
+    return positions.filter((at) => test((this.found[at] as SourcedObject).object));
   }
 
   run(action: Stage['action'], positions: readonly number[]): void {
@@ -104,10 +104,10 @@ class StageList {
     if (last !== undefined) last.awaited = [...new Set([...last.awaited, ...positions])];
   }
 
-  /** Each hook ends before the next starts. Those that asked for it are deleted when all have succeeded, the last one first. */
-  hooks(hooks: readonly Hook<Found>[]): void {
+  /** Runs hooks one after another. When all have succeeded, deletes those with `deleteAfter` in reverse order. */
+  hooks(hooks: readonly Hook<SourcedObject>[]): void {
     const placed = hooks.map((hook) => ({ ...hook, positions: this.add(hook.objects) }));
-    // Helm deletes no definition. A namespace may hold what earlier entries have applied.
+    // Helm never deletes a CRD. A namespace may contain objects of earlier entries.
     const deleted = (when: 'deleteBefore' | 'deleteAfter'): number[] =>
       this.select(
         placed.flatMap((hook) => (hook[when] ? hook.positions : [])),
@@ -122,9 +122,9 @@ class StageList {
   }
 }
 
-/** @param existing what the cluster has by then, as `providedBy` names it */
+/** @param existing the namespaces and APIs that the cluster will already have, in the format of `providedBy` */
 export function planStages(
-  { definitions = [], preInstall = [], objects, postInstall = [] }: Installation<Found>,
+  { definitions = [], preInstall = [], objects, postInstall = [] }: Installation<SourcedObject>,
   namespace: string,
   existing: ReadonlySet<string>,
 ): StagedDocument {
@@ -132,8 +132,13 @@ export function planStages(
   const early = list.add(definitions);
   list.run('apply', early);
   const own = `namespace ${namespace}`;
-  const makesItself = preInstall.length === 0 && objects.some(({ object }) => providedBy(object)[0] === own);
-  if (!existing.has(own) && !makesItself && !/^(default|kube-(system|public|node-lease))$/.test(namespace)) {
+  const createsOwnNamespace =
+    preInstall.length === 0 && objects.some(({ object }) => providedBy(object)[0] === own);
+  if (
+    !existing.has(own) &&
+    !createsOwnNamespace &&
+    !/^(default|kube-(system|public|node-lease))$/.test(namespace)
+  ) {
     const object = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } };
     list.run('create', list.add([{ object, origin: IMPLIED }]));
   }

@@ -2,10 +2,10 @@ import { addressOf, formatAddress, formatCidr, parseCidr, partOf, type Cidr } fr
 import type { MachineRole } from '../../pki/facts.ts';
 
 /**
- * The address plan: every address of a zone follows from its environment's index and its own.
+ * The address plan. Every address of a zone is derived from the environment's index and the zone's number.
  *
- * 172.16.0.0/12 · 7 bits environment → /19 · 4 bits zone → /23 (the VPC) · eight /26: a public and a private subnet in
- * each of three availability zones, and two to spare.
+ * 172.16.0.0/12 is split into 128 environments (/19), each into 16 zones (/23, the VPC), and each VPC into eight subnets
+ * (/26): a public and a private one in each of three availability zones, and two spare.
  */
 export const ADDRESS_SPACE = '172.16.0.0/12';
 export const ENVIRONMENTS = 128;
@@ -20,7 +20,7 @@ export const SUBNETS = [
 export type SubnetName = (typeof SUBNETS)[number];
 
 export interface SubnetPlan {
-  /** `public-a`: the letter is the place in the list of availability zones, not the letter of the zone itself. */
+  /** For example `public-a`. The letter is the position in `availabilityZones`, not the suffix of the AWS name. */
   readonly name: SubnetName;
   readonly cidr: string;
   readonly availabilityZone: string;
@@ -31,7 +31,7 @@ export interface ZoneAddresses {
   readonly subnets: readonly SubnetPlan[];
   readonly podCidr: string;
   readonly serviceCidr: string;
-  /** Where the API is found inside the cluster: the first address of the service range. */
+  /** The cluster IP of the API server: the first address of the service range. */
   readonly apiServiceIp: string;
   readonly dnsServiceIp: string;
 }
@@ -40,7 +40,7 @@ export interface ZoneAddresses {
 export interface AddressInput {
   readonly environmentIndex: number;
   readonly zoneIndex: number;
-  /** Instead of the range that follows from the two. */
+  /** Overrides the range derived from the two indices. */
   readonly vpcCidr?: string | undefined;
   readonly availabilityZones: readonly string[];
   readonly podCidr: string;
@@ -74,29 +74,36 @@ export function zoneAddresses(input: AddressInput): ZoneAddresses {
 }
 
 /**
- * Where the addresses of a role begin inside its subnets, counted from the network address; workers have all that follow. AWS
- * keeps the first four addresses of a subnet and the last one for itself.
+ * The offset of each role's first address in its subnets. Worker nodes use the rest of the subnet. AWS reserves the first
+ * four addresses of a subnet and the last one.
  */
-const PLACES: Readonly<Record<MachineRole, { readonly tier: 'public' | 'private'; readonly from: number }>> =
-  {
-    border: { tier: 'public', from: 10 },
-    director: { tier: 'private', from: 10 },
-    worker: { tier: 'private', from: 20 },
-  };
+const ROLE_OFFSETS: Readonly<
+  Record<MachineRole, { readonly tier: 'public' | 'private'; readonly from: number }>
+> = {
+  border: { tier: 'public', from: 10 },
+  director: { tier: 'private', from: 10 },
+  worker: { tier: 'private', from: 20 },
+};
 
-/** How many machines of a role have an address. @param vpcCidr one of the usual size without it */
+/**
+ * The number of slots, and therefore addresses, that a role has.
+ *
+ * @param vpcCidr default: a /23
+ */
 export function slotsOf(role: MachineRole, vpcCidr = zoneCidr(0, 0)): number {
   const last = 2 ** (32 - partOf(parseCidr(vpcCidr), 3, 0).prefix) - 1;
-  return ((role === 'worker' ? last : PLACES.worker.from) - PLACES[role].from) * AVAILABILITY_ZONES;
+  return (
+    ((role === 'worker' ? last : ROLE_OFFSETS.worker.from) - ROLE_OFFSETS[role].from) * AVAILABILITY_ZONES
+  );
 }
 
-/** Ranges of a public subnet that hold the addresses of its borders. AWS would give any free one to what it places there. */
+/** The border addresses of a public subnet. They are reserved, or AWS could assign them to a load balancer. */
 export const borderRanges = (subnetCidr: string): string[] => {
   const at = (index: number) => formatAddress(addressOf(parseCidr(subnetCidr), index));
   return [`${at(8)}/29`, `${at(16)}/30`];
 };
 
-/** Directors of a zone, at most. Their addresses are known beforehand: whoever looks for a director looks there. */
+/** The maximum number of directors. Their addresses are fixed, so machines can be configured with all of them. */
 export const directorSlots = ({ director }: { readonly director: { readonly count: number } }): number =>
   Math.max(AVAILABILITY_ZONES, director.count);
 
@@ -107,7 +114,7 @@ export interface SlotAddress {
 }
 
 /**
- * Where the machine of a slot lives; slots take turns over the availability zones.
+ * The subnet and address of a slot. Slots are assigned to the availability zones round-robin.
  *
  * @throws {RangeError} when the role has no such slot
  */
@@ -116,14 +123,14 @@ export function slotAddress(addresses: ZoneAddresses, role: MachineRole, slot: n
   if (!Number.isInteger(slot) || slot < 0 || slot >= slots) {
     throw new RangeError(`Cannot place ${role} ${slot}: there are slots 0 to ${slots - 1}`);
   }
-  const { tier, from } = PLACES[role];
+  const { tier, from } = ROLE_OFFSETS[role];
   const at = (tier === 'public' ? 0 : AVAILABILITY_ZONES) + (slot % AVAILABILITY_ZONES);
   const { name, cidr, availabilityZone } = addresses.subnets[at]!;
   const address = addressOf(parseCidr(cidr), from + Math.floor(slot / AVAILABILITY_ZONES));
   return { subnet: name, availabilityZone, privateIp: formatAddress(address) };
 }
 
-/** Addresses of the director slots in their order, whether a director lives there or not. */
+/** The addresses of all director slots in order, including empty slots. */
 export const directorAddresses = (addresses: ZoneAddresses, slots: number): string[] =>
   Array.from({ length: slots }, (_, slot) => slotAddress(addresses, 'director', slot).privateIp);
 
@@ -135,13 +142,13 @@ export const nodePodRanges = (podCidr: string): number => 2 ** (NODE_POD_PREFIX 
 /**
  * The /24 of a worker's pods.
  *
- * @throws {RangeError} when the pod range has no such part
+ * @throws {RangeError} if the pod range is too small for the slot
  */
 export function nodePodCidr(podCidr: string, slot: number): string {
   const range: Cidr = parseCidr(podCidr);
   return formatCidr(partOf(range, NODE_POD_PREFIX - range.prefix, slot));
 }
 
-/** Address of the NAT gateway of an availability zone, from 0: beside the borders, where nothing else is placed. */
+/** The private address of the NAT gateway in availability zone `at` (from 0): just below the first border address. */
 export const natIp = ({ subnets }: ZoneAddresses, at: number): string =>
-  formatAddress(addressOf(parseCidr(subnets[at]!.cidr), PLACES.border.from - 1));
+  formatAddress(addressOf(parseCidr(subnets[at]!.cidr), ROLE_OFFSETS.border.from - 1));

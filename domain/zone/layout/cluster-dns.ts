@@ -1,7 +1,7 @@
 import type { KubernetesObject } from '../kubernetes/initial-resources.ts';
 
 const SERVERS = { 'k8s-app': 'kube-dns' };
-/** CoreDNS needs no privileges to listen there. */
+/** An unprivileged port, so CoreDNS needs no capabilities. */
 const targetPort = 1053;
 
 /** The Service that pods use for DNS. The CoreDNS on a pod's own node answers it. */

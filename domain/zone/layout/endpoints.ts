@@ -4,17 +4,17 @@ import { machineNames, refsOf, type ZoneManifest } from '../state/manifest.ts';
 import { borderAddress, natAddress, type Letter } from '../steps/network-steps.ts';
 import { addressesOf } from './layout.ts';
 
-/** By which addresses the world and a zone reach each other. */
+/** A zone's public endpoints and egress addresses. */
 export interface ZoneReach {
-  /** Name of all borders together. */
+  /** The DNS name that resolves to all borders. */
   readonly name: string;
   /** Public addresses of the borders. */
   readonly publicIps: readonly string[];
-  /** TCP ports that are open there to everybody. */
+  /** TCP ports that are open to the internet. */
   readonly publicPorts: readonly number[];
-  /** Addresses of the NAT gateways, by which machines reach the world that have none: by the letters of their subnets. */
+  /** Public addresses of the NAT gateways, by subnet letter. Outbound traffic from private subnets uses them. */
   readonly leavesBy: Readonly<Partial<Record<Letter, string>>>;
-  /** Range of the VPC. */
+  /** CIDR block of the VPC. */
   readonly network: string;
 }
 

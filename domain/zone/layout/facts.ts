@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { renderedSchema } from '../kubernetes/initial-resources.ts';
 
-/** What a plan needs to know beyond the specification: asked for once, before the plan is made. */
+/** The inputs of a plan that are not in the spec. They are looked up once, before planning. */
 export const zoneFactsSchema = z.strictObject({
   accountId: z.string().regex(/^\d{12}$/, 'an AWS account: 12 digits'),
-  /** Zone store; `storePrefix` is empty or ends with a slash. */
+  /** The zone store. `storePrefix` is empty or ends with a slash. */
   bucket: z.string().regex(/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/, 'the name of an S3 bucket'),
   storePrefix: z
     .string()
@@ -12,15 +12,15 @@ export const zoneFactsSchema = z.strictObject({
     .default(''),
   /** Verified image that all machines boot from. */
   imageId: z.string().regex(/^ami-[0-9a-f]+$/, 'the id of an AMI'),
-  /** Hosted zone of the environment's domain, where this account has it. */
+  /** The hosted zone of the environment's domain, if it is in this account. */
   environmentHostedZoneId: z.string().min(1).optional(),
-  /** What its Kubernetes begins with, rendered; absent where its specification names nothing. */
+  /** The rendered initial Kubernetes resources. Absent if the spec has none. */
   resources: z.array(renderedSchema).optional(),
-  /** Temporal as the border reaches it. */
+  /** How the border connects to Temporal. */
   temporal: z.strictObject({
     address: z.string().regex(/^[^\s:/]+:\d{1,5}$/, 'host and port, e.g. "temporal.example.com:7233"'),
     namespace: z.string().min(1),
-    /** Certificate, PEM, that its own is verified by; the authorities that everybody knows without it. */
+    /** CA certificate (PEM) for verifying the Temporal server. Default: the public CAs. */
     authority: z.string().min(1).optional(),
   }),
 });

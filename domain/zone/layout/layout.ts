@@ -1,44 +1,43 @@
 import type { MachineRole } from '../../pki/facts.ts';
 import type { Volume } from '../../volume.ts';
 import { nodePodCidr, slotAddress, zoneAddresses, type SubnetName, type ZoneAddresses } from './addresses.ts';
+import { pickInstanceOptions, type InstanceOptions } from '../spec/instance-options.ts';
 import { groupLabels, NO_PODS } from '../spec/node-labels.ts';
 import type { ZoneFacts } from './facts.ts';
-import { zoneDomain, zoneName, type ZoneSpec } from '../spec/spec.ts';
+import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';
+import { zoneName } from '../spec/zone-names.ts';
 import { OUTSIDE, type Host } from '../../hosts.ts';
 
-/** Where nothing else is said: a director has etcd on it, a worker the images of its pods. */
+/** Default root volume sizes. A director also stores etcd there, and a worker node its container images. */
 const ROOT_GIB: Readonly<Record<MachineRole, number>> = { border: 16, director: 32, worker: 64 };
-/** etcd holds 8 GiB at most, twice while it is defragmented: https://etcd.io/docs/v3.6/dev-guide/limit/ */
+/** etcd holds at most 8 GiB, and twice that during defragmentation: https://etcd.io/docs/v3.6/dev-guide/limit/ */
 const ETCD_GIB = 20;
 const DATA_GIB = 100;
 
-/** One machine of a zone, placed. */
-export interface MachinePlan {
-  /** `director-0`; also the middle of its steps' names. */
+/** One machine of a zone, with its subnet and addresses assigned. */
+export interface MachinePlan extends InstanceOptions {
+  /** For example `director-0`. Its step ids start with `machines/<name>/`. */
   readonly name: string;
   readonly role: MachineRole;
   readonly slot: number;
   readonly instanceType: string;
   readonly rootVolume: Volume;
-  /** Of a director whose etcd has a volume of its own. */
+  /** Set for a director that keeps etcd on a separate volume. */
   readonly etcdVolume?: Volume;
-  /** Of a worker whose data outlives its machine. */
+  /** Set for a worker node with a data volume, which outlives the instance. */
   readonly dataVolume?: Volume;
-  readonly tenancy?: 'dedicated';
-  /** The disks of its type are mounted. */
-  readonly ephemeral?: true;
-  /** Of a worker that is not EC2's: subnet and volume mean nothing then. */
+  /** Set for a worker node outside EC2. `subnet` and `rootVolume` do not apply to it. */
   readonly host?: Host;
   readonly subnet: SubnetName;
   readonly availabilityZone: string;
   readonly privateIp: string;
-  /** A worker's share of the pod range. */
+  /** The pod CIDR of a worker node. */
   readonly podCidr?: string;
-  /** Labels of its Node; machines without a kubelet have none. */
+  /** Labels of its Node object. Absent for borders and directors, which run no kubelet. */
   readonly labels?: Readonly<Record<string, string>>;
 }
 
-/** What every group of steps is planned from. */
+/** The common input of all functions that build a zone's steps. */
 export interface ZoneLayout {
   readonly spec: ZoneSpec;
   readonly facts: ZoneFacts;
@@ -50,20 +49,20 @@ export interface ZoneLayout {
   readonly machines: readonly MachinePlan[];
 }
 
-/** The zone as its specification says it: what it is created with. */
+/** The layout of a new zone, with the machines that its spec asks for. */
 export const layOut = (spec: ZoneSpec, facts: ZoneFacts): ZoneLayout =>
   layOutMachines(spec, facts, machinesIn(spec));
 
-/** Machines that a zone is created with. */
+/** The machines that a new zone is created with. */
 export const machinesIn = (spec: ZoneSpec): MachinePlan[] => [
-  ...counted(spec.border.count).map((slot) => placeMachine(spec, 'border', slot)),
-  ...counted(spec.director.count).map((slot) => placeMachine(spec, 'director', slot)),
+  ...indices(spec.border.count).map((slot) => placeMachine(spec, 'border', slot)),
+  ...indices(spec.director.count).map((slot) => placeMachine(spec, 'director', slot)),
   ...spec.workers
-    .flatMap((pool, at) => counted(pool.count).map(() => at))
+    .flatMap((pool, at) => indices(pool.count).map(() => at))
     .map((pool, slot) => placeMachine(spec, 'worker', slot, pool)),
 ];
 
-/** The zone with these machines, whatever its specification counts: some have joined it, some have left. */
+/** The layout of a zone with the given machines, which can differ from the spec after joins and removals. */
 export const layOutMachines = (
   spec: ZoneSpec,
   facts: ZoneFacts,
@@ -88,27 +87,27 @@ export const addressesOf = (spec: ZoneSpec): ZoneAddresses =>
   });
 
 /**
- * One machine in its slot.
+ * Plans the machine of one slot: its size, subnet, addresses and labels.
  *
- * @param pool place of a worker's pool in the specification
+ * @param pool for a worker node, the index of its pool in `spec.workers`
  * @throws {RangeError} when there is no such slot or pool
  */
 export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, pool = 0): MachinePlan {
-  const { instanceType, rootVolume, labels, groups, pods, tenancy, ephemeral, dataVolume } = {
+  const settings = {
     dataVolume: undefined,
     pods: true,
     labels: {},
     groups: [],
-    ...sizeOf(spec, role, pool),
+    ...roleSettings(spec, role, pool),
   };
+  const { instanceType, rootVolume, labels, groups, pods, dataVolume } = settings;
   const machine = {
     name: `${role}-${slot}`,
     role,
     slot,
     instanceType,
     rootVolume: { sizeGib: ROOT_GIB[role], ...rootVolume },
-    ...(tenancy && { tenancy }),
-    ...(ephemeral && { ephemeral }),
+    ...pickInstanceOptions(settings),
     ...(dataVolume && { dataVolume: { sizeGib: DATA_GIB, ...dataVolume } }),
     ...slotAddress(addressesOf(spec), role, slot),
   };
@@ -118,11 +117,11 @@ export function placeMachine(spec: ZoneSpec, role: MachineRole, slot: number, po
   }
   if (role !== 'worker') return machine;
   const podCidr = nodePodCidr(spec.kubernetes.podCidr, slot);
-  const ofPool = { ...labels, ...groupLabels(groups), ...(pods === false ? { [NO_PODS]: 'true' } : {}) };
-  return { ...machine, podCidr, labels: nodeLabels(spec, machine, ofPool) };
+  const poolLabels = { ...labels, ...groupLabels(groups), ...(pods === false ? { [NO_PODS]: 'true' } : {}) };
+  return { ...machine, podCidr, labels: nodeLabels(spec, machine, poolLabels) };
 }
 
-/** A host that is not EC2's in the slot of a worker, of which it has the name and the range of pods. It is of no pool. */
+/** Plans a host outside EC2. It takes the name and pod CIDR of a worker slot, and belongs to no pool. */
 export function placeHost(spec: ZoneSpec, slot: number, host: Host): MachinePlan {
   const { name, role, subnet } = placeMachine(spec, 'worker', slot);
   const machine = { name, role, slot, subnet, rootVolume: {}, ...OUTSIDE, privateIp: host.address, host };
@@ -133,7 +132,7 @@ export function placeHost(spec: ZoneSpec, slot: number, host: Host): MachinePlan
   };
 }
 
-function sizeOf(spec: ZoneSpec, role: MachineRole, pool: number) {
+function roleSettings(spec: ZoneSpec, role: MachineRole, pool: number) {
   if (role !== 'worker') return spec[role];
   const found = spec.workers[pool];
   if (found !== undefined) return found;
@@ -142,12 +141,12 @@ function sizeOf(spec: ZoneSpec, role: MachineRole, pool: number) {
   );
 }
 
-const counted = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
+const indices = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 
-// The first three are well known: https://kubernetes.io/docs/reference/labels-annotations-taints/
-const nodeLabels = (spec: ZoneSpec, machine: MachinePlan, ofPool: Readonly<Record<string, string>>) => ({
+// The first three are well-known labels: https://kubernetes.io/docs/reference/labels-annotations-taints/
+const nodeLabels = (spec: ZoneSpec, machine: MachinePlan, poolLabels: Readonly<Record<string, string>>) => ({
   ...spec.labels,
-  ...ofPool,
+  ...poolLabels,
   'topology.kubernetes.io/region': spec.region,
   'topology.kubernetes.io/zone': machine.availabilityZone,
   'node.kubernetes.io/instance-type': machine.instanceType,
@@ -159,13 +158,13 @@ const nodeLabels = (spec: ZoneSpec, machine: MachinePlan, ofPool: Readonly<Recor
 export const machinesOf = (layout: ZoneLayout, role: MachineRole): MachinePlan[] =>
   layout.machines.filter((machine) => machine.role === role);
 
-/** Where the API server is reached from inside the VPC. */
+/** The URL of the API server inside the VPC. */
 export function apiEndpoint(layout: ZoneLayout): string {
   const [first] = machinesOf(layout, 'director');
   return `https://${first?.privateIp ?? layout.addresses.apiServiceIp}:6443`;
 }
 
-/** Whether AWS places load balancers in its public subnets: its own, or those of its cluster. */
+/** Whether the public subnets will hold load balancers, created by zonewright or by the cloud controller manager. */
 export const hasBalancers = ({ spec: { border, api, resources = [] } }: ZoneLayout): boolean =>
   border.loadBalancer === true ||
   api?.by === 'load-balancer' ||

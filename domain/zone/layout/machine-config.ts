@@ -6,10 +6,10 @@ import { machinesOf, type MachinePlan, type ZoneLayout } from './layout.ts';
 import { COMPONENT_VERSIONS } from '../spec/versions.ts';
 import { hostsFact } from '../../machines/host-relay.ts';
 
-/** A director's own API server; on other machines, the local proxy to all of them. */
+/** On a director this is its own API server. On other machines it is a local proxy to all directors. */
 export const LOCAL_API = 'https://127.0.0.1:6443';
 
-/** What a machine is told in its user data: nothing that another step has yet to make, and no secret. */
+/** The configuration in a machine's user data. It contains no secrets and no outputs of other steps. */
 export function machineConfig(layout: ZoneLayout, machine: MachinePlan): MachineConfigInput {
   const { spec, facts, zone, domain, addresses } = layout;
   const { role, slot, podCidr, host } = machine;

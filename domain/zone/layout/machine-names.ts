@@ -1,11 +1,11 @@
-/** What machines are called, and by which steps a manifest knows them. */
+/** Machine names, and the step ids under which the manifest lists a machine's resources. */
 import { ROLES, type MachineRole } from '../../pki/facts.ts';
 import { borderAddress } from '../steps/network-steps.ts';
 
-/** Steps below it are all of one machine. */
+/** The prefix of a machine's step ids. */
 export const machineFolder = (machine: string): string => `machines/${machine}/`;
 
-/** `worker-2` in its parts; `undefined` for what is no machine's name. */
+/** Splits a name such as `worker-2` into role and slot. Returns `undefined` for an invalid name. */
 export function machineNamed(
   name: string,
 ): { readonly role: MachineRole; readonly slot: number } | undefined {
@@ -14,7 +14,7 @@ export function machineNamed(
   return known === undefined ? undefined : { role: known, slot: Number(slot) };
 }
 
-/** All that comes and goes with a machine: of a border its reserved address, too. */
+/** Selects all resources of a machine in the manifest, including a border's Elastic IP. */
 export function ofMachine(machine: string): { readonly prefixes: string[]; readonly steps?: string[] } {
   const named = machineNamed(machine);
   const address = named?.role === 'border' ? { steps: [borderAddress(named.slot)] } : {};

@@ -1,24 +1,25 @@
-/** Which pool each worker of a zone belongs to, by what the manifest says of it. */
+/** Assigns the existing worker nodes of a zone to the pools in its spec, based on the manifest. */
 import { isSame } from '../../same.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { machineNamed } from './machine-names.ts';
 import { placeMachine } from './layout.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest } from '../state/manifest.ts';
+import { pickInstanceOptions } from '../spec/instance-options.ts';
 import { carriesPods, groupLabels } from '../spec/node-labels.ts';
 import { hasDataOf, labelsOf } from '../operations/replace.ts';
 import { isHost } from '../../hosts.ts';
 
-/** Workers that no pool has room for, or that are not as theirs says, and the pools that lack a worker. */
+/** Finds the worker nodes that must leave (surplus or outdated), and the pools that lack nodes (one entry per node). */
 export function compareWorkers(next: ZoneManifest): {
   readonly leaving: string[];
   readonly lacking: number[];
-  /** The pool of each that stays. */
+  /** The pool index of each worker node that stays. */
   readonly pools: ReadonlyMap<string, number>;
 } {
   const { workers } = next.spec;
   const room = workers.map(({ count }) => count);
-  const claims = (machine: string): number[] =>
+  const matchingPools = (machine: string): number[] =>
     workers.flatMap((_, pool) =>
       isAsPlaced(next, machine, pool) && bearsLabels(next, machine, pool) ? [pool] : [],
     );
@@ -30,19 +31,22 @@ export function compareWorkers(next: ZoneManifest): {
     taken.set(machine, pool);
     return true;
   };
-  // Pools of one type are told apart by their labels: the more a pool has, the surer it is.
-  const surest = (pools: readonly number[]) =>
+  // Labels distinguish pools of the same instance type, so prefer the pool with the most labels.
+  const mostLabelsFirst = (pools: readonly number[]) =>
     pools.toSorted((a, b) => labelsIn(next, b).length - labelsIn(next, a).length);
   const others = workersOf(next).filter(
-    (machine) => !isHost(instanceOf(next, machine)) && !take(machine, surest(claims(machine))),
+    (machine) =>
+      !isHost(instanceOf(next, machine)) && !take(machine, mostLabelsFirst(matchingPools(machine))),
   );
-  // Whose labels people have changed is of no pool by them.
-  const any = (machine: string) =>
+  // A node whose labels a user has changed matches no pool by label. Match it by its hardware alone.
+  const poolsByHardware = (machine: string) =>
     workers.flatMap((_, pool) => (isAsPlaced(next, machine, pool) ? [pool] : []));
-  const left = others.filter((machine) => claims(machine).length > 0 || !take(machine, any(machine)));
-  const isLike = (machine: string): boolean => any(machine).length > 0;
+  const left = others.filter(
+    (machine) => matchingPools(machine).length > 0 || !take(machine, poolsByHardware(machine)),
+  );
+  const matchesHardware = (machine: string): boolean => poolsByHardware(machine).length > 0;
   return {
-    leaving: [...left.filter((one) => !isLike(one)), ...left.filter(isLike).toReversed()],
+    leaving: [...left.filter((one) => !matchesHardware(one)), ...left.filter(matchesHardware).toReversed()],
     pools: taken,
     lacking: room.flatMap((free, pool) => Array.from({ length: free }, () => pool)),
   };
@@ -53,7 +57,7 @@ function labelsIn({ spec }: ZoneManifest, pool: number): [string, string][] {
   return Object.entries({ ...labels, ...groupLabels(groups) });
 }
 
-/** True for a worker that has at least the labels and groups of a pool. */
+/** Whether a worker node has all the labels and groups of a pool. */
 export function bearsLabels(next: ZoneManifest, machine: string, pool: number): boolean {
   const has = labelsOf(machine, next.made) ?? {};
   return labelsIn(next, pool).every(([key, value]) => has[key] === value);
@@ -62,24 +66,24 @@ export function bearsLabels(next: ZoneManifest, machine: string, pool: number): 
 export const workersOf = (manifest: ZoneManifest): string[] =>
   machineNames(manifest).filter((name) => machineNamed(name)?.role === 'worker');
 
-/** True for a machine whose type, image and volume are as the file says. Labels do not count: people change them on living nodes. */
+/** Whether a machine's image, type, volumes and options match the spec. Ignores labels, which change in place. */
 export function isAsPlaced(next: ZoneManifest, machine: string, pool = 0): boolean {
   const { spec, imageId } = next;
-  const is = planOfInstance(next, machine);
-  if (is === undefined || instanceOf(next, machine) === undefined) return false;
+  const actual = planOfInstance(next, machine);
+  if (actual === undefined || instanceOf(next, machine) === undefined) return false;
   const { role = 'worker', slot = 0 } = machineNamed(machine) ?? {};
-  const { instanceType, rootVolume, labels, tenancy, ephemeral } = placeMachine(spec, role, slot, pool);
+  const wanted = placeMachine(spec, role, slot, pool);
+  const { instanceType, rootVolume, labels } = wanted;
   if (carriesPods(labels) !== carriesPods(labelsOf(machine, next.made))) return false;
   return (
     (role !== 'worker' || hasDataOf(next, machine, pool)) &&
     isSame(
-      { instanceType, imageId, volume: rootVolume, tenancy, ephemeral },
+      { instanceType, imageId, volume: rootVolume, ...pickInstanceOptions(wanted) },
       {
-        instanceType: is.instanceType,
-        imageId: is.imageId,
-        volume: is.root?.volume ?? rootVolume,
-        tenancy: is.tenancy,
-        ephemeral: is.ephemeral,
+        instanceType: actual.instanceType,
+        imageId: actual.imageId,
+        volume: actual.root?.volume ?? rootVolume,
+        ...pickInstanceOptions(actual),
       },
     )
   );
@@ -91,7 +95,7 @@ const planOfInstance = ({ made }: ZoneManifest, machine: string) =>
 export const instanceOf = ({ made }: ZoneManifest, machine: string): string | undefined =>
   refsOf(made).get(instanceStep(machine))?.id;
 
-/** Ids of the instances of all workers that have one, by their machines. */
+/** The instance id of each worker node that has one, by machine name. */
 export const workerInstances = ({ made }: ZoneManifest): Record<string, string> =>
   Object.fromEntries(
     made.flatMap(({ step, ref }) => {

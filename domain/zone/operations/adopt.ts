@@ -1,4 +1,4 @@
-/** What the zone store and AWS say of a zone of which Temporal knows nothing any more, and what is to be done about it. */
+/** Plans the adoption of a zone after Temporal has lost its data, from what the zone store and AWS still have. */
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { isHost } from '../../hosts.ts';
 import type { Holder, Holding } from '../../lock/leases.ts';
@@ -8,10 +8,10 @@ import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, refsOf, type ZoneManifest, type ZoneState } from '../state/manifest.ts';
 import type { KeptWatch } from './watch.ts';
 
-/** What AWS lists by our tags alone, under the id that the manifest knows it by. */
+/** Resource kinds that can be listed by tag, with the same ids as in the manifest. */
 export const LISTED_KINDS: readonly Kind[] = kinds.filter((kind) => resources[kind].identity !== 'name');
 
-/** Something that bears the tags of a zone. */
+/** An AWS resource that has the zone's tags. */
 export interface Listed {
   readonly kind: Kind;
   readonly id: string;
@@ -19,7 +19,7 @@ export interface Listed {
   readonly operation?: string | undefined;
 }
 
-/** Something that is not as it should be, and the command that deals with it. */
+/** A problem, and the command that fixes it. */
 export interface Odd {
   readonly what: string;
   readonly remedy: string;
@@ -28,19 +28,19 @@ export interface Odd {
 export interface AdoptionPlan {
   readonly zone: string;
   readonly state: ZoneState;
-  /** Parts that the manifest lists as made. */
+  /** Number of created resources in the manifest. */
   readonly parts: number;
-  /** Operations that were at work when Temporal was lost. They change nothing any more. */
+  /** Operations that were running when Temporal was lost. They make no further changes. */
   readonly lost: readonly Odd[];
-  /** Machines and parts that were begun and not finished. */
+  /** Machines and resources whose creation started but did not finish. */
   readonly halfMade: readonly Odd[];
-  /** Machines that the manifest lists, and that are gone. */
+  /** Machines that are in the manifest but no longer exist. */
   readonly missing: readonly Odd[];
-  /** What bears the tags of the zone and is in no manifest. */
+  /** Resources that have the zone's tags but are not in the manifest. */
   readonly strays: readonly Listed[];
-  /** True when the strays are removed. */
+  /** True if the stray resources will be deleted. */
   readonly removes: boolean;
-  /** What begins again. */
+  /** The watch to start again, if any. */
   readonly watch: KeptWatch | null;
   readonly schedules: readonly Pick<KeptSchedule, 'id' | 'type' | 'everyMs' | 'paused'>[];
   /** One error for each stored schedule that cannot be read, and so is not created again. */
@@ -57,7 +57,7 @@ export interface Found {
   readonly unreadable?: readonly string[];
 }
 
-/** Of each list, as many as a history may carry. */
+/** Limit on each list, so that the plan fits into a workflow history. */
 const SHOWN = 50;
 /** An error can have 2,000 characters. */
 const SHOWN_ERRORS = 5;
@@ -68,10 +68,10 @@ export function planAdoption(
 ): AdoptionPlan {
   const { zone, state, createdAt } = manifest;
   const known = new Set([...refsOf(manifest.made).values()].map(({ id }) => id));
-  // What was only begun is its manifest's, too: whoever removes the machine or the zone looks for it.
+  // Unfinished resources are not strays: removing the machine or the zone finds and deletes them.
   const begun = new Set(manifest.made.filter(({ ref }) => !ref).map(({ owner }) => keyOf(owner)));
   const strays = listed.filter((one) => !known.has(one.id) && !begun.has(keyOf(one))).slice(0, SHOWN);
-  // One of an earlier zone of this name is nobody's.
+  // Ignore the watch of an earlier zone with the same name.
   const watched = watch?.createdAt === createdAt && state === 'active' ? watch : null;
   const again = schedules.map(({ id, type, everyMs, paused }) => ({ id, type, everyMs, paused }));
   const removed = removes ? strays.map(({ id }) => id) : [];
@@ -80,7 +80,7 @@ export function planAdoption(
     state,
     parts: known.size,
     lost: holding.holders.slice(0, SHOWN).map((holder) => lostOf(holder, manifest)),
-    halfMade: halfMadeOf(manifest).slice(0, SHOWN),
+    halfMade: unfinishedOf(manifest).slice(0, SHOWN),
     missing: missingOf(manifest, listed).slice(0, SHOWN),
     strays,
     removes,
@@ -93,19 +93,23 @@ export function planAdoption(
 
 const keyOf = ({ operation, step }: Pick<Listed, 'operation' | 'step'>): string => `${operation} ${step}`;
 
-const OF_SERVICES: readonly string[] = ['ApplyServices', 'RollingServiceUpdate'];
+const SERVICE_OPERATIONS: readonly string[] = ['ApplyServices', 'RollingServiceUpdate'];
 
 function lostOf(holder: Holder, { zone, state }: ZoneManifest): Odd {
   const { workflowId, type, services = [] } = holder;
   const what = `${type} "${workflowId}"`;
   if (state !== 'active') return { what, remedy: `zonewright zone destroy ${zone}` };
-  if (!OF_SERVICES.includes(type)) return { what, remedy: 'what it left half made is named below' };
+  if (!SERVICE_OPERATIONS.includes(type))
+    return { what, remedy: 'its unfinished resources are listed below' };
   const [service = '<service>'] = services;
-  return { what, remedy: `the next roll goes on from what runs: zonewright service show ${zone} ${service}` };
+  return {
+    what,
+    remedy: `the next rollout continues from the current state: zonewright service show ${zone} ${service}`,
+  };
 }
 
-/** Machines by their names, all else by its step. */
-function halfMadeOf(manifest: ZoneManifest): Odd[] {
+/** Lists unfinished machines by name, and other unfinished resources by step id. */
+function unfinishedOf(manifest: ZoneManifest): Odd[] {
   const { zone, state, made } = manifest;
   const destroy = `zonewright zone destroy ${zone}`;
   const open = made.filter(({ ref }) => ref === undefined).map(({ step }) => step);
@@ -125,11 +129,11 @@ function halfMadeOf(manifest: ZoneManifest): Odd[] {
 function missingOf(manifest: ZoneManifest, listed: readonly Listed[]): Odd[] {
   const { zone } = manifest;
   const refs = refsOf(manifest.made);
-  const there = new Set(listed.map(({ id }) => id));
+  const existing = new Set(listed.map(({ id }) => id));
   return machineNames(manifest).flatMap((name) => {
     const id = refs.get(instanceStep(name))?.id;
-    // Of a host EC2 knows nothing.
-    if (id === undefined || isHost(id) || there.has(id)) return [];
+    // EC2 does not list hosts.
+    if (id === undefined || isHost(id) || existing.has(id)) return [];
     return [{ what: `${name} (${id})`, remedy: `zonewright node replace ${zone} ${name}` }];
   });
 }

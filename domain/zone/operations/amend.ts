@@ -1,28 +1,28 @@
-/** Parts of a zone that are changed where they stand: rules of security groups, names. */
+/** In-place changes to a zone's resources, such as security group rules and DNS records. */
 import { canonicalJson } from '../../hash.ts';
 import { resolveOutputs, type PlannedStep } from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { refsOf, type ManifestEntry, type PartRef } from '../state/manifest.ts';
 
-/** A part as it is to be. The manifest has it so before anything is asked for, so whoever comes next finishes it. */
+/** A resource with its new plan. It is written to the manifest before AWS is called, so a later operation can finish it. */
 export type Amendment = ManifestEntry & { readonly ref: PartRef; readonly former: unknown[] };
 
-/** @returns nothing where the part is so already, or is not there */
-export function amended(part: ManifestEntry | undefined, plan: unknown): Amendment | undefined {
-  if (part?.ref === undefined) return undefined;
-  const { ref, former = [] } = part;
-  const others = [...former, part.plan].filter((one) => canonicalJson(one) !== canonicalJson(plan));
-  return others.length === 0 ? undefined : { ...part, ref, plan, former: others };
+/** @returns `undefined` if the resource already has this plan or does not exist */
+export function amended(entry: ManifestEntry | undefined, plan: unknown): Amendment | undefined {
+  if (entry?.ref === undefined) return undefined;
+  const { ref, former = [] } = entry;
+  const others = [...former, entry.plan].filter((one) => canonicalJson(one) !== canonicalJson(plan));
+  return others.length === 0 ? undefined : { ...entry, ref, plan, former: others };
 }
 
-/** What makes the parts of these steps as they are planned now. */
+/** The amendments that bring existing resources in line with these steps. */
 export const amendmentsOf = (made: readonly ManifestEntry[], steps: readonly PlannedStep[]): Amendment[] =>
   steps.flatMap(({ step, plan }) => {
-    const part = made.find((one) => one.step === step);
-    return amended(part, resolveOutputs(plan, refsOf(made))) ?? [];
+    const entry = made.find((one) => one.step === step);
+    return amended(entry, resolveOutputs(plan, refsOf(made))) ?? [];
   });
 
-/** Of the rules of a group: `+ in tcp 6379 from 0.0.0.0/0 (public)`, a line for each that comes or goes. */
+/** One line for each added or removed rule or port, e.g. `+ in tcp 6379 from 0.0.0.0/0 (public)`. */
 export function ruleChanges({ kind, plan, former }: Amendment): string[] {
   const linesOf = kind === 'load-balancer' ? portLines : ruleLines;
   const [now, before] = [linesOf(plan), former.map(linesOf)];

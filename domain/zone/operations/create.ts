@@ -15,14 +15,11 @@ import type { ZoneSpec } from '../spec/spec.ts';
 import { tagged } from '../steps/tagged-steps.ts';
 import { joinsLater, withJoins } from './waves.ts';
 
-export { zoneFactsSchema, type ZoneFacts } from '../layout/facts.ts';
-export { admissionStep, certificatesStep, instanceStep, type UserDataOf } from '../steps/machine-steps.ts';
-
-/** Everything that a zone is made of, decided before anything is made. Plain JSON. */
+/** All resources of a new zone, planned before any of them is created. Plain JSON. */
 export interface ZonePlan {
   /** `zone03` */
   readonly zone: string;
-  /** Domain of the environment; what tags call `environment`. */
+  /** The environment's domain, which is also the value of the `environment` tag. */
   readonly environment: string;
   /** `zone03.prod.example.com` */
   readonly domain: string;
@@ -34,16 +31,16 @@ export interface ZonePlan {
   readonly machines: readonly MachinePlan[];
   readonly steps: readonly PlannedStep[];
   readonly gates: readonly ZoneGate[];
-  /** What its Kubernetes begins with; absent where that is nothing. */
+  /** Initial Kubernetes resources. Absent if there are none. */
   readonly resources?: readonly RenderedResources[];
-  /** By which rules machines are replaced without another approval; absent where none are. */
+  /** Rules for replacing machines automatically. Absent if that is off. */
   readonly selfReplace?: NonNullable<ZoneSpec['selfReplace']>;
-  /** What an approval is given for: the same specification and facts have the same hash, and no others have it. */
+  /** Identifies the plan for approval. The same spec and facts always give the same hash. */
   readonly hash: string;
 }
 
 /**
- * Plans a zone. Pure: equal arguments give equal plans, byte by byte.
+ * Plans a new zone. Pure: equal arguments give byte-identical plans.
  *
  * @param userDataOf renders a machine's user data: `nodeUserData` of `machine/`
  */
@@ -76,33 +73,33 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: UserDataO
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
 
-/** The text that the hash of a plan is the SHA-256 of. */
+/** The text whose SHA-256 is the plan's hash. */
 export function planText(plan: ZonePlan): string {
   const { hash: _, ...rest } = plan;
   return canonicalJson(rest);
 }
 
-/** A wait for the world outside: the zone's name must resolve before anything boots in it. */
+/** Waits until the zone's domain is delegated. No machine boots before that. */
 export interface DelegationGate {
   readonly gate: 'delegation';
   readonly domain: string;
-  /** Domain whose zone must hold the NS records. */
+  /** The parent domain, which must hold the NS records. */
   readonly parent: string;
-  /** Step whose `nameServers` they must name. */
+  /** The step whose `nameServers` the NS records must list. */
   readonly nameServersOf: StepName<'hosted-zone'>;
-  /** True when a person must add them. */
+  /** True if the user must add the NS records. */
   readonly byHand: boolean;
   readonly after: readonly string[];
 }
 
-/** A look at the whole: the zone is not done before it answers. */
+/** The final health check. The zone becomes active only after it passes. */
 export interface HealthGate {
   readonly gate: 'health';
   readonly etcdEndpoints: readonly string[];
   readonly apiEndpoint: string;
   /** Steps whose instances must be Ready nodes. */
   readonly nodes: readonly StepName<'instance'>[];
-  /** Steps whose addresses must be what the public names say, by name. */
+  /** For each public DNS name, the step whose Elastic IP it must resolve to. */
   readonly publicNames: Readonly<Record<string, StepName<'elastic-ip'>>>;
   readonly after: readonly string[];
 }

@@ -5,16 +5,16 @@ import { httpsFolder } from '../spec/https.ts';
 import { goesAlong, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 
 export interface DestroyStep extends ManifestEntry {
-  /** As a person reads it while it runs: "deleting VPC vpc-0a1b2c". */
+  /** Progress text, e.g. "deleting VPC vpc-0a1b2c". */
   readonly summary: string;
 }
 
-/** EC2 takes a minute to end one of these, or all of them, and ends them whatever still names them. */
+/** These take about a minute to delete, however many there are, and can be deleted while other resources refer to them. */
 export const SLOW_TO_END: readonly Kind[] = ['instance', 'nat-gateway'];
 
 /**
- * What destroying a zone takes, from its manifest alone: layers, each to be unmade before the next. Machines and NAT gateways go
- * first, any other thing once everything that needed it is gone; what is shared with other zones stays.
+ * Plans the destruction of a zone from its manifest, as layers that are deleted in order. Instances and NAT gateways come
+ * first. Any other resource is deleted after everything that depends on it. Resources shared with other zones are kept.
  */
 export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
   const shared = new Set(manifest.shared);
@@ -24,9 +24,9 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
     const needed = new Set(rest.flatMap((entry) => neededBy(entry, rest, manifest)));
     const unneeded = rest.filter(({ step }) => !needed.has(step));
     const slow = rest.filter(({ kind }) => SLOW_TO_END.includes(kind));
-    // What takes no time keeps nothing waiting.
+    // Resources that need no delete call come next, so that they do not hold up their dependencies.
     const free = [slow, unneeded.filter(goesAlong)].find((some) => some.length > 0) ?? unneeded;
-    // Needs that go round cannot come from a plan; the order of making is right then, too.
+    // A plan cannot produce a dependency cycle. If there is one anyway, delete in reverse order of creation.
     const layer = free.length > 0 ? free : rest.slice(-1);
     layers.push(layer.map(withSummary));
     const gone = new Set(layer);
@@ -35,11 +35,11 @@ export function planDestroy(manifest: ZoneManifest): DestroyStep[][] {
   return layers;
 }
 
-/** The next parts to unmake, all of which can go at the same time; none when only such are left as have gone along. */
+/** The next resources to delete, all in parallel. Empty if the remaining ones need no delete call. */
 export const nextToGo = (manifest: ZoneManifest): DestroyStep[] =>
   planDestroy(manifest).find((layer) => !layer.some(goesAlong)) ?? [];
 
-/** Steps that must outlive this one. Of a step that no plan knows, all that were there when it was made. */
+/** The steps that this one depends on. If the manifest records none, assume all steps that came before it. */
 const neededBy = (
   entry: ManifestEntry,
   rest: readonly ManifestEntry[],
@@ -54,11 +54,11 @@ const withSummary = (entry: ManifestEntry): DestroyStep => ({
   summary: `deleting ${resources[entry.kind].noun} ${entry.ref?.id ?? `of step ${entry.step}, if there is one`}`,
 });
 
-/** What a person approves when a zone is destroyed: exactly the things that its manifest says were made. */
+/** The hash that a user approves to destroy a zone. It covers exactly the resources in the manifest. */
 export const destroyHash = ({ zone, made }: Pick<ZoneManifest, 'zone' | 'made'>): string =>
   sha256Hex(canonicalJson({ destroy: zone, made: made.map(({ step, ref }) => [step, ref?.id ?? null]) }));
 
-/** Where machines write in the zone store: below the id of their role, and borders what they have in common. */
+/** The zone store prefixes that machines write to: one per IAM role, and the borders' shared HTTPS folder. */
 export const machineFolders = (
   zone: string,
   made: readonly Pick<ManifestEntry, 'kind' | 'step' | 'ref'>[],

@@ -1,33 +1,33 @@
-/** How what is there of a zone differs from its manifest. */
+/** Drift: differences between a zone's manifest and its resources in AWS. */
 import { resources, type Kind } from '../../resources/index.ts';
 
 export interface Difference {
-  /** `missing`: in the manifest alone. `stray`: it bears the zone's tags and is in no manifest. */
+  /** `missing`: in the manifest but not in AWS. `stray`: has the zone's tags but is not in the manifest. */
   readonly change: 'missing' | 'changed' | 'stray';
   readonly kind: Kind;
   readonly step?: string | undefined;
-  /** Absent for what was only begun. */
+  /** Absent if the creation of the resource never finished. */
   readonly id?: string | undefined;
-  /** A sentence each. */
+  /** One sentence per difference. */
   readonly how: readonly string[];
 }
 
 export interface Drift {
   readonly zone: string;
-  /** Parts that AWS was asked about. */
+  /** Number of resources that were compared with AWS. */
   readonly compared: number;
-  /** How many differ; the first of them are named. */
+  /** Number of resources that differ. `differences` may list only the first ones. */
   readonly differing: number;
   readonly differences: readonly Difference[];
 }
 
 const MARKS = { missing: '−', changed: '~', stray: '+' };
 
-/** As a diff from the manifest to what is there. */
+/** Renders the drift as a diff from the manifest to AWS. */
 export function driftText({ zone, compared, differing, differences }: Drift): string {
-  if (differing === 0) return `${zone} is as its manifest says: ${compared} parts compared`;
+  if (differing === 0) return `${zone} matches its manifest: ${compared} resources compared`;
   return [
-    `${zone} differs from its manifest in ${differing} of ${compared} parts`,
+    `${zone} differs from its manifest in ${differing} of ${compared} resources`,
     ...differences.flatMap(({ change, kind, step, id, how }) => [
       [MARKS[change], step, `(${[resources[kind].noun, id ?? []].flat().join(' ')})`]
         .filter(Boolean)

@@ -1,4 +1,4 @@
-/** Which slot and which pool a machine takes that joins. */
+/** Chooses the slot and the pool of a joining machine. */
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import { AVAILABILITY_ZONES, directorSlots, nodePodRanges, slotsOf } from '../layout/addresses.ts';
@@ -6,11 +6,11 @@ import { machineNamed } from '../layout/machine-names.ts';
 import type { ZoneAbout } from '../state/manifest.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 
-/** Workers that a zone has addresses for, and pod ranges. */
+/** The number of worker nodes that the zone has both addresses and pod CIDRs for. */
 export const workerSlots = ({ kubernetes, network }: ZoneSpec): number =>
   Math.min(slotsOf('worker', network.cidr), nodePodRanges(kubernetes.podCidr));
 
-/** @param machine the lowest free slot without it */
+/** @param machine the requested name; default: the lowest free slot */
 export function slotFor({ zone, spec, machines }: ZoneAbout, role: MachineRole, machine?: string): number {
   const slots = { director: directorSlots(spec), border: slotsOf('border'), worker: workerSlots(spec) }[role];
   if (machine === undefined) {
@@ -30,22 +30,22 @@ export function slotFor({ zone, spec, machines }: ZoneAbout, role: MachineRole, 
   throw new ZonewrightError('Conflict', `Cannot join ${machine} to zone "${zone}": its slot is taken`);
 }
 
-/** Slots that nobody has, the lowest first. */
+/** Free slots in ascending order. */
 function freeSlots(role: MachineRole, slots: number, machines: readonly string[]): number[] {
   const taken = new Set(machines);
   return Array.from({ length: slots }, (_, slot) => slot).filter((slot) => !taken.has(`${role}-${slot}`));
 }
 
-/** Names that a new worker can have, the lowest first. */
+/** Free worker node names in ascending order. */
 export const freeWorkers = (spec: ZoneSpec, machines: readonly string[]): string[] =>
   freeSlots('worker', workerSlots(spec), machines).map((slot) => `worker-${slot}`);
 
-/** In which of its zone's availability zones a machine stands, from 0. */
+/** The index of a machine's availability zone, from 0. */
 export const placeOf = (machine: string): number => (machineNamed(machine)?.slot ?? 0) % AVAILABILITY_ZONES;
 
 /**
- * Which of the free slots the successor of a worker takes. A volume of EBS never leaves its availability zone: where pods may have
- * such, they could not follow to another.
+ * Chooses the slot for a worker node's replacement. If the zone runs the EBS CSI driver, prefers the same availability zone,
+ * because pods cannot take their EBS volumes to another one.
  */
 export function successorOf(
   { resources }: ZoneSpec,

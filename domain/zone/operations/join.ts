@@ -37,17 +37,17 @@ export type JoiningRole = (typeof JOINING_ROLES)[number];
 
 export interface JoinRequest {
   readonly role: JoiningRole;
-  /** `worker-2`; the lowest free slot without it. */
+  /** For example `worker-2`. Default: the lowest free slot. */
   readonly machine?: string | undefined;
-  /** Place of the pool in the zone's list of workers; needed where there are several. */
+  /** Index of the pool in `spec.workers`. Required if there are several pools. */
   readonly pool?: number | undefined;
-  /** Where it is not EC2's. */
+  /** Set if the machine is outside EC2. */
   readonly host?: Host | undefined;
-  /** Labels of a worker that it takes the place of: those that people gave to that one are given to it. */
+  /** Labels of the worker node that is being replaced. The new node inherits those that users set. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
-/** One machine that joins: what is made for it, from what is there. Plain JSON. */
+/** The resources to create for one joining machine. Plain JSON. */
 export interface JoinPlan {
   readonly zone: string;
   readonly environment: string;
@@ -55,13 +55,13 @@ export interface JoinPlan {
   readonly machine: MachinePlan;
   readonly imageId: string;
   readonly steps: readonly PlannedStep[];
-  /** The parts of the zone that the steps use, by step. */
+  /** The existing resources that the steps use, by step id. */
   readonly uses: Readonly<Record<string, PartRef>>;
-  /** What an approval is given for. */
+  /** Identifies the plan for approval. */
   readonly hash: string;
 }
 
-/** The steps of a join before anybody has looked up the parts that they use. */
+/** The steps of a join, before the existing resources that they use have been looked up. */
 export interface JoinSteps {
   readonly layout: ZoneLayout;
   readonly machine: MachinePlan;
@@ -71,10 +71,10 @@ export interface JoinSteps {
 }
 
 /**
- * Plans what one machine takes that joins an existing zone.
+ * Plans the steps that add one machine to an existing zone.
  *
  * @param userDataOf renders the machine's user data: `nodeUserData` of `machine/`
- * @throws {ZonewrightError} `Conflict` when the zone is not active or has no place; `InvalidInput` for a wrong request
+ * @throws {ZonewrightError} `Conflict` if the zone is not active or has no free slot; `InvalidInput` for a bad request
  */
 export function joinSteps(about: ZoneAbout, request: JoinRequest, userDataOf: UserDataOf): JoinSteps {
   mustBeActive(about);
@@ -82,7 +82,7 @@ export function joinSteps(about: ZoneAbout, request: JoinRequest, userDataOf: Us
   if (facts === undefined) {
     throw new ZonewrightError(
       'Conflict',
-      `Cannot join a machine to zone "${zone}": its manifest keeps no facts of its plan, since an earlier version made it`,
+      `Cannot join a machine to zone "${zone}": its manifest has no "facts", because an earlier version created it`,
     );
   }
   const { role, host } = request;
@@ -114,9 +114,9 @@ export function joinSteps(about: ZoneAbout, request: JoinRequest, userDataOf: Us
 }
 
 /**
- * The plan, once the parts are known that its steps use.
+ * Completes the plan with the existing resources that its steps use.
  *
- * @param parts of the zone's manifest, at least those that `needs` names
+ * @param parts manifest entries, including at least those in `needs`
  * @throws {ZonewrightError} `Conflict` when the zone lacks one of them
  */
 export function joinPlan(
@@ -138,7 +138,7 @@ export function joinPlan(
 }
 
 /**
- * Plans the join of one machine to a zone. Pure: whoever shows the plan and whoever carries it out come to the same.
+ * Plans the join of one machine. Pure, so the CLI and the workflow compute the same plan.
  *
  * @param first machines that join before it
  */
@@ -148,7 +148,7 @@ export function planJoin(
   userDataOf: UserDataOf,
   first: readonly string[] = [],
 ): JoinPlan {
-  if (request.host) mustTakeHost(manifest, request.role, request.host);
+  if (request.host) mustAcceptHost(manifest, request.role, request.host);
   const about = aboutZone(manifest);
   const machines = [...about.machines, ...first];
   return joinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
@@ -159,9 +159,7 @@ const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly P
   ...steps,
 ];
 
-// What a zone has for hosts that are not EC2's.
-
-/** The steps of a worker for a host: an invitation in the place of its instance, and routes by its gateway. */
+/** Adapts a worker node's steps to a host outside EC2: an invitation replaces the instance, and routes use its gateway. */
 function asHost(
   layout: ZoneLayout,
   { name, host }: MachinePlan,
@@ -201,8 +199,12 @@ function asHost(
   return [...routes, ...steps.map(changed)];
 }
 
-/** @throws {ZonewrightError} `Conflict` for a zone that takes no hosts; `InvalidInput` for an address that is not free for one */
-function mustTakeHost({ zone, spec: { hosts }, made }: ZoneManifest, role: string, { address }: Host): void {
+/** @throws {ZonewrightError} `Conflict` if the zone accepts no hosts; `InvalidInput` if the address is not available */
+function mustAcceptHost(
+  { zone, spec: { hosts }, made }: ZoneManifest,
+  role: string,
+  { address }: Host,
+): void {
   if (hosts === undefined || role !== 'worker')
     throw new ZonewrightError(
       'Conflict',
@@ -211,7 +213,7 @@ function mustTakeHost({ zone, spec: { hosts }, made }: ZoneManifest, role: strin
   const refuse = (expected: string) =>
     new InvalidInput('the host', [{ path: 'address', value: address, expected }]);
   if (!contains(parseCidr(hosts.cidr), parseCidr(`${address}/32`)))
-    throw refuse(`one of ${hosts.cidr}, which is "hosts.cidr" of ${zone}`);
+    throw refuse(`an address in ${hosts.cidr}, the "hosts.cidr" of ${zone}`);
   const other = made.find(({ kind, ref }) => kind === 'route' && ref?.id.endsWith(`/${address}/32`));
-  if (other !== undefined) throw refuse(`another than that of ${other.step.split('/')[1]}`);
+  if (other !== undefined) throw refuse(`an unused address: ${other.step.split('/')[1]} has this one`);
 }

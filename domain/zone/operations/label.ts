@@ -10,15 +10,16 @@ import { mustBeActive, type ManifestEntry, type ZoneManifest } from '../state/ma
 import { GROUP, groupsIn } from '../spec/node-labels.ts';
 import { ownValue } from '../../own-value.ts';
 
-/** Labels as a person wants them; `null` takes one away. Of those that zonewright sets, groups alone may be changed. */
-const wantedKey = labelKey((key) => key.startsWith(GROUP), `, but for groups: "${GROUP}<group>"`);
+/** Label keys that a user may set. Of the reserved keys, only scheduling groups are allowed. */
+const wantedKey = labelKey((key) => key.startsWith(GROUP), `, except for groups: "${GROUP}<group>"`);
+/** Requested label changes. `null` removes a label. */
 export const wantedLabels = z
   .record(wantedKey, labelValue.nullable())
   .refine((labels) => Object.keys(labels).length > 0, { error: 'at least one label' });
 type WantedLabels = z.output<typeof wantedLabels>;
 
-/** Where services of the zone are placed, by name. */
-type Placed = Readonly<Record<string, { readonly placement?: Placement | undefined }>>;
+/** The placement of each service, by service name. */
+type Placements = Readonly<Record<string, { readonly placement?: Placement | undefined }>>;
 
 export interface LabelRequest {
   /** `worker-2` */
@@ -26,7 +27,7 @@ export interface LabelRequest {
   readonly labels: WantedLabels;
 }
 
-/** Labels that one node gets or loses. Plain JSON. */
+/** The labels to set or remove on one node. Plain JSON. */
 export interface LabelPlan {
   readonly zone: string;
   readonly environment: string;
@@ -36,27 +37,27 @@ export interface LabelPlan {
   readonly node: string;
   readonly instanceId: string;
   readonly labels: WantedLabels;
-  /** What the zone's manifest says of them now. */
+  /** The current values of these labels in the manifest. */
   readonly before: WantedLabels;
-  /** Services that a group of these is about: what becomes of them, by name. */
+  /** For each service that a group change affects, a description of the effect. */
   readonly services: Readonly<Record<string, string>>;
-  /** Part of the manifest that has the node's labels, as it will be. */
+  /** The manifest entry that holds the node's labels, with the change applied. */
   readonly admission: ManifestEntry & { readonly ref: NonNullable<ManifestEntry['ref']> };
-  /** What an approval is given for. */
+  /** Identifies the plan for approval. */
   readonly hash: string;
 }
 
-/** @throws {ZonewrightError} `Conflict` when the zone is not active, or the machine is no node that takes work */
+/** @throws {ZonewrightError} `Conflict` if the zone is not active, or the machine is not an admitted worker node */
 export function planLabels(
   manifest: ZoneManifest,
-  { recorded }: { readonly recorded: Placed },
+  { recorded }: { readonly recorded: Placements },
   { machine, labels }: LabelRequest,
 ): LabelPlan {
   mustBeActive(manifest);
   const { zone, environment, domain } = manifest;
   const found = manifest.made.find(({ step }) => step === admissionStep(machine));
   if (found?.ref === undefined) {
-    const why = 'it is no node that takes work, as workers are';
+    const why = 'it is not a worker node that has finished joining';
     throw new ZonewrightError('Conflict', `Cannot label ${machine} of zone "${zone}": ${why}`);
   }
   const { node, instanceId, labels: all } = found.plan as PlanOf<'node-admission'>;
@@ -73,20 +74,20 @@ export function planLabels(
     instanceId,
     labels,
     before,
-    services: concerned(recorded, machine, groupsIn(all), groupsIn(next)),
+    services: affectedServices(recorded, machine, groupsIn(all), groupsIn(next)),
     admission: { ...found, ref: found.ref, plan: { node, instanceId, labels: next } },
   };
   return { ...plan, hash: sha256Hex(canonicalJson({ label: plan })) };
 }
 
-/** Nothing moves at once: a service is placed anew when it is changed next. */
-function concerned(
-  recorded: Placed,
+/** A service is not moved until its next change. These texts are part of the hashed plan, so they must not change. */
+function affectedServices(
+  recorded: Placements,
   machine: string,
   before: readonly string[],
   after: readonly string[],
 ): Record<string, string> {
-  const said = Object.entries(recorded).flatMap(([service, { placement }]) => {
+  const effects = Object.entries(recorded).flatMap(([service, { placement }]) => {
     if (placement === undefined) return [];
     const { group, nodes } = placement;
     const [was, is] = [before.includes(group), after.includes(group)];
@@ -96,10 +97,10 @@ function concerned(
       ? [[service, `runs here until its next change, which moves it within "${group}"`]]
       : [];
   });
-  return Object.fromEntries(said) as Record<string, string>;
+  return Object.fromEntries(effects) as Record<string, string>;
 }
 
-/** @param before what the node is labelled with now */
+/** @param before the node's current values of these labels */
 export const labelStep = (
   { domain, machine, node, instanceId, labels }: LabelPlan,
   before: WantedLabels,
@@ -112,7 +113,7 @@ export const labelStep = (
   plan: { node, instanceId, labels, before },
 });
 
-/** Labels of a node that takes the place of another: what people may set is as it was there, the rest is its own. */
+/** Labels for a replacement node: the user-settable labels of the old node, plus its own reserved labels. */
 export const succeedingLabels = (
   old: Readonly<Record<string, string>>,
   own: Readonly<Record<string, string>> = {},
@@ -122,7 +123,7 @@ export const succeedingLabels = (
   return Object.fromEntries([...kept, ...Object.entries(old).filter(isWanted)]);
 };
 
-/** As a person types them: `example.com/team=a example.com/old-`. */
+/** Formats labels as in `kubectl label`: `example.com/team=a example.com/old-`. */
 export const labelsText = (labels: WantedLabels): string =>
   Object.entries(labels)
     .map(([key, value]) => (value === null ? `${key}-` : `${key}=${value}`))

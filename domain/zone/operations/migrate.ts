@@ -1,4 +1,4 @@
-/** The plan that brings a zone of an earlier release forward. Directors and workers are not replaced. */
+/** Plans the migration of a zone that an earlier release created. Directors and worker nodes are not replaced. */
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { ZonewrightError } from '../../errors.ts';
 import type { PlannedStep } from '../../plan.ts';
@@ -33,7 +33,7 @@ export interface MigratePlan {
   /** Security groups whose rules differ from those of this release. */
   readonly rules: readonly Amendment[];
   readonly borders: readonly SlotMove[];
-  /** Borders that were replaced while the directors were down, and stay. */
+  /** Borders that were replaced while the directors were down, and must still be registered in discovery. */
   readonly register: readonly ManifestEntry[];
   /** Present if cluster DNS and the roles of users are still to be installed. */
   readonly bootstrap?: { readonly dnsIp: string } | undefined;

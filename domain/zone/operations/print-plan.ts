@@ -1,4 +1,5 @@
 import { costsText, type Costs } from '../../costs.ts';
+import { pickInstanceOptions, type InstanceOptions } from '../spec/instance-options.ts';
 import { outputsUsed, resolveOutputs, type PlannedStep } from '../../plan.ts';
 import { resources, type Kind, type PlanOf } from '../../resources/index.ts';
 import { ruleLines } from './amend.ts';
@@ -14,21 +15,21 @@ import { COMPONENT_VERSIONS } from '../spec/versions.ts';
 const GROUPS = {
   network: 'Network',
   access: 'Access',
-  pki: 'Authorities',
-  dns: 'Names',
+  pki: 'Certificate authorities',
+  dns: 'DNS',
   machines: 'Machines',
 };
 
-/** What a plan meets, as far as it is known. */
+/** Optional context to print with a plan. */
 export interface Surroundings {
   readonly naming?: Naming;
-  /** Of Kubernetes. */
+  /** The Kubernetes version. */
   readonly version?: string;
-  /** What the account will have then of what it may have: `VPCs 3 of 5`. */
+  /** The account's quota usage including this zone, e.g. `VPCs 3 of 5`. */
   readonly quotas?: string;
 }
 
-/** A plan as a person reads it before approving it: addresses, machines, and what is made, counted by group. */
+/** Renders a zone's plan for approval: addresses, machines, and resource counts by group. */
 export function printPlan(
   plan: ZonePlan,
   costs: Costs,
@@ -39,7 +40,7 @@ export function printPlan(
   const blocks = [
     [
       `Zone ${domain} in ${region}, account ${accountId}`,
-      `  manifest  s3://${bucket}/${manifestKey(zone)}, to be begun`,
+      `  manifest  s3://${bucket}/${manifestKey(zone)} (will be created)`,
       `  image     ${imageId}`,
       ...(version === undefined
         ? []
@@ -53,13 +54,13 @@ export function printPlan(
       `  costs     ${costsText(costs)}`,
       ...(quotas === '' ? [] : [`  quotas    with this zone ${quotas}`]),
       ...(plan.selfReplace === undefined ? [] : [`  watch     ${selfReplaceText(plan.selfReplace)}`]),
-      '  undo      by an abort until it is up; nothing stays then but the delegation set of the account',
+      "  undo      abort before the zone is up to delete everything except the account's delegation set",
     ],
     ['Subnets', ...columns(addresses.subnets.map((each) => [each.name, each.cidr, each.availabilityZone]))],
     ['Instances', ...columns(machines.map(machineColumns))],
-    ...added('Ports', portLines(plan)),
-    ...added('Roles', roleLines(plan)),
-    ...added('Labels and tags', labelLines(plan)),
+    ...additionsBlock('Ports', portLines(plan)),
+    ...additionsBlock('Roles', roleLines(plan)),
+    ...additionsBlock('Labels and tags', labelLines(plan)),
     ...Object.entries(GROUPS).flatMap(([group, title]) => groupBlock(group, title, steps)),
     ...(initial.length === 0
       ? []
@@ -71,7 +72,7 @@ export function printPlan(
   return `${blocks.map((lines) => lines.join('\n')).join('\n\n')}\n`;
 }
 
-const added = (title: string, lines: readonly string[]): string[][] =>
+const additionsBlock = (title: string, lines: readonly string[]): string[][] =>
   lines.length === 0 ? [] : [[title, ...lines.map((line) => `  + ${line}`)]];
 
 const machineColumns = ({
@@ -87,12 +88,18 @@ const machineColumns = ({
   availabilityZone,
   privateIp,
   ...(podCidr === undefined ? [] : [`pods ${podCidr}`]),
-  ...(machine.tenancy ? [machine.tenancy] : []),
+  ...optionColumns(machine),
   ...(machine.dataVolume ? [`/srv/data ${machine.dataVolume.sizeGib} GiB`] : []),
   ...(machine.ephemeral ? ['/srv/scratch'] : []),
 ];
 
-/** `Network: 31 to make`, and how many of each kind. */
+/** `ephemeral` is left out, because it is printed as its mount point. */
+function optionColumns(machine: InstanceOptions): string[] {
+  const { ephemeral: _, ...options } = pickInstanceOptions(machine);
+  return Object.entries(options).map((option) => option.join(' '));
+}
+
+/** A heading such as `Network: 31 to create`, and the count of each resource kind. */
 function groupBlock(group: string, title: string, steps: readonly PlannedStep[]): string[][] {
   const own = steps.filter(({ step }) => step.startsWith(`${group}/`));
   if (own.length === 0) return [];
@@ -101,7 +108,7 @@ function groupBlock(group: string, title: string, steps: readonly PlannedStep[])
   for (const { kind } of own) counts.set(kind, (counts.get(kind) ?? 0) + 1);
   return [
     [
-      `${title}: ${own.length - shared.length} to make${shared.length > 0 ? `, ${shared.length} shared with other zones` : ''}`,
+      `${title}: ${own.length - shared.length} to create${shared.length > 0 ? `, ${shared.length} shared with other zones` : ''}`,
       ...[...counts].map(([kind, count]) => `  ${String(count).padStart(3)} × ${resources[kind].noun}`),
     ],
   ];
@@ -125,9 +132,7 @@ function columns(rows: readonly (readonly string[])[]): string[] {
   );
 }
 
-// What somebody who approves a plan is answerable for beside its parts: ports, roles, labels, tags. A line each.
-
-/** Who may come in, group by group. */
+/** The ingress rules of each security group, one per line. */
 export function portLines({ steps }: ZonePlan): string[] {
   const named = ({ plan }: PlannedStep) =>
     resolveOutputs(
@@ -148,7 +153,7 @@ export function portLines({ steps }: ZonePlan): string[] {
     );
 }
 
-/** What machines may do in AWS, service by service; on what is in the plan as JSON. */
+/** The IAM actions of each role, one line per AWS service. Resource ARNs appear only in the JSON plan. */
 const roleLines = ({ steps }: ZonePlan): string[] =>
   steps.flatMap(({ kind, role, plan }) => {
     const actions =
@@ -159,13 +164,13 @@ const roleLines = ({ steps }: ZonePlan): string[] =>
     );
   });
 
-/** Those that people have given. */
+/** The node labels and AWS tags that the user set. */
 export function labelLines({ machines, steps }: ZonePlan): string[] {
   const labelled = Map.groupBy(machines, ({ labels = {} }) => labelsText(succeedingLabels(labels)));
   labelled.delete('');
   const tags = steps.find(({ kind }) => kind === 'vpc')?.tags;
   return [
     ...[...labelled].map(([labels, own]) => `${own.map(({ name }) => name).join(', ')}: ${labels}`),
-    ...(tags === undefined ? [] : [`in AWS: ${labelsText(tags)}`]),
+    ...(tags === undefined ? [] : [`AWS tags: ${labelsText(tags)}`]),
   ];
 }

@@ -14,35 +14,35 @@ import {
 import { checksFor, sharedRecords, withChecks, type ZoneCheck } from '../dns/weights.ts';
 
 export interface PromoteRequest {
-  /** Names that follow the promoted zone beside the wildcard: the domain of the environment itself, or below it. */
+  /** Names to point at the zone in addition to the wildcard: the environment's domain or its subdomains. */
   readonly names: readonly string[];
-  /** Leads the names nowhere instead. */
+  /** Deletes the records instead. */
   readonly withdraw: boolean;
-  /** Percent of those who come; the others go where the names lead now. */
+  /** Percentage of DNS traffic to send to this zone. The rest stays with the current zone. */
   readonly share?: number | undefined;
-  /** The only other zone that they may be taken from. */
+  /** If set, the promotion is refused unless the records point at this zone or already at the target. */
   readonly onlyFrom?: string | undefined;
 }
 
-/** Where the names of an environment shall lead, and where they lead now. Plain JSON. */
+/** The current and the planned DNS records of an environment. Plain JSON. */
 export interface PromotePlan {
   readonly zone: string;
   readonly environment: string;
-  /** Zones that the wildcard leads to; absent where that is none of ours. */
+  /** The zone that the wildcard points at now. Absent if it points at no zone. */
   readonly from?: string;
   readonly to?: string;
-  /** Percent of those who come that are led there; all without it. */
+  /** Percentage of DNS traffic to send to `to`. Default: 100. */
   readonly share?: number;
-  /** What has to be looked after from now on. */
+  /** Route 53 health checks to create. */
   readonly checks?: readonly ZoneCheck[];
   readonly hostedZoneId: string;
   readonly records: readonly LeadingRecord[];
   readonly before: readonly LeadingRecord[];
-  /** What an approval is given for. */
+  /** Identifies the plan for approval. */
   readonly hash: string;
 }
 
-/** @throws {ZonewrightError} `Conflict` where the names of the environment are not kept in the zone's account */
+/** @throws {ZonewrightError} `Conflict` if the environment's hosted zone is not in the zone's account */
 export function hostedZoneOf({ zone, environment, facts }: ZoneManifest): string {
   if (facts?.environmentHostedZoneId !== undefined) return facts.environmentHostedZoneId;
   throw cannot(zone, `the hosted zone of "${environment}" was not in its account when it was created`);
@@ -52,10 +52,10 @@ const cannot = (zone: string, why: string, what = 'promote'): ZonewrightError =>
   new ZonewrightError('Conflict', `Cannot ${what} zone "${zone}": ${why}`);
 
 /**
- * Plans where the names of an environment lead. Pure: whoever shows the plan and whoever carries it out come to the same.
+ * Plans the change of an environment's DNS records. Pure, so the CLI and the workflow compute the same plan.
  *
  * @param sets record sets of the environment's hosted zone
- * @throws {ZonewrightError} `Conflict` where something stands there that cannot be moved; `InvalidInput` for a wrong name
+ * @throws {ZonewrightError} `Conflict` if an existing record cannot be replaced; `InvalidInput` for a bad name
  */
 export function planPromotion(
   manifest: ZoneManifest,
@@ -64,7 +64,7 @@ export function planPromotion(
 ): PromotePlan {
   mustBeActive(manifest);
   const { zone, environment } = manifest;
-  const moving = [...new Set([`*.${environment}`, ...mustBeBelow(environment, names.map(plainName))])];
+  const moving = [...new Set([`*.${environment}`, ...mustBeInDomain(environment, names.map(plainName))])];
   const before = sets
     .filter(({ Name }) => moving.includes(plainName(Name)))
     .flatMap((set) => leadingRecord(set, environment, zone) ?? []);
@@ -72,15 +72,22 @@ export function planPromotion(
   const isOther = (record: LeadingRecord) => zoneOf(environment, record) !== zone;
   const { promoted: from } = ledTo(environment, wildcard.some(isOther) ? wildcard.filter(isOther) : wildcard);
   if (onlyFrom !== undefined && from !== onlyFrom && from !== zone)
-    throw cannot(zone, `names of "${environment}" lead to ${from ?? 'no zone'} by now, not to ${onlyFrom}`);
+    throw cannot(
+      zone,
+      `the DNS records of "${environment}" now point at ${from ?? 'no zone'}, not at ${onlyFrom}`,
+    );
   if (withdraw && before.length > 0 && from !== zone)
     throw cannot(
       zone,
-      `names of "${environment}" lead to ${from ?? 'no zone'}, which keeps them`,
+      `the DNS records of "${environment}" point at ${from ?? 'no zone'}, not at this one`,
       'withdraw',
     );
   if (share !== undefined && (withdraw || from === undefined || from === zone))
-    throw cannot(zone, `names of "${environment}" lead to no other zone that could have the rest`, 'share');
+    throw cannot(
+      zone,
+      `the DNS records of "${environment}" point at no other zone that could take the remaining traffic`,
+      'share',
+    );
   const alone = withdraw ? [] : moving.map((name) => recordTo(manifest, name));
   const records =
     share === undefined ? alone : sharedRecords(manifest, { share, other: from ?? '' }, alone, before);
@@ -99,7 +106,7 @@ export function planPromotion(
   return { ...plan, hash: sha256Hex(canonicalJson({ promote: plan })) };
 }
 
-/** The domain itself can have no CNAME, since it has other records. */
+/** The apex gets A records, because a CNAME cannot coexist with its other records. */
 function recordTo(manifest: ZoneManifest, name: string): LeadingRecord {
   const { ttlSeconds } = manifest.spec.dns;
   const { name: border, publicIps } = reachOf(manifest);
@@ -108,17 +115,17 @@ function recordTo(manifest: ZoneManifest, name: string): LeadingRecord {
     : { name, type: 'CNAME', ttlSeconds, values: [border] };
 }
 
-function mustBeBelow(environment: string, names: readonly string[]): readonly string[] {
+function mustBeInDomain(environment: string, names: readonly string[]): readonly string[] {
   const wrong = names.filter((name) => name !== environment && !name.endsWith(`.${environment}`));
   if (wrong.length === 0) return names;
-  const expected = `"${environment}", or a name below it`;
+  const expected = `"${environment}" or one of its subdomains`;
   throw new InvalidInput(
     'the names of the environment',
     wrong.map((value) => ({ path: 'environment.names', value, expected })),
   );
 }
 
-/** Names of the environment that lead to a zone, by its borders' name or by addresses that others may have after it. */
+/** The names whose records point at a zone, by its border name or by its Elastic IPs, which AWS can reassign later. */
 export function namesTo(manifest: ZoneManifest, sets: readonly RecordSetSeen[]): string[] {
   const { name, publicIps } = reachOf(manifest);
   const own = [name, ...publicIps];
@@ -127,7 +134,7 @@ export function namesTo(manifest: ZoneManifest, sets: readonly RecordSetSeen[]):
   );
 }
 
-/** The one change of a promotion. */
+/** The step that changes all records in one batch. */
 export const namesStep = (plan: PromotePlan): PlannedStep => ({
   step: 'environment/names',
   kind: 'environment-names',
@@ -142,6 +149,6 @@ export const leadingText = ({ environment, from, to = 'nowhere', share }: Promot
     ? `leading *.${environment}${from === undefined ? '' : ` from ${from}`} to ${to}`
     : `leading *.${environment} to ${to} for ${share} % of those who come, to ${from} for the others`;
 
-/** How long resolvers may still know where the names led before. */
+/** How long resolvers may still cache the old records. */
 export const forgottenAfterSeconds = ({ before }: PromotePlan): number =>
   Math.max(0, ...before.map(({ ttlSeconds }) => ttlSeconds));

@@ -13,44 +13,44 @@ export interface RemoveRequest {
   /** `worker-2` */
   readonly machine: string;
   /**
-   * The very instance that is meant: a machine that took the slot since is not touched. Absent for one that was begun
-   * and of which no instance is known.
+   * The instance to remove. It guards against removing a machine that has taken the slot since. Absent if the machine's
+   * creation never produced an instance.
    */
   readonly instanceId?: string | undefined;
-  /** Deletes pods, too, that nobody makes anew elsewhere. */
+  /** Also deletes pods that have no controller. */
   readonly force: boolean;
-  /** Removes the last of its role, too. */
+  /** Allows removing the last machine of its role. */
   readonly last: boolean;
 }
 
-/** One machine that goes: exactly these parts. Plain JSON. */
+/** The resources to delete for one machine. Plain JSON. */
 export interface RemovePlan {
   readonly zone: string;
   readonly environment: string;
   readonly domain: string;
   readonly machine: string;
   readonly role: MachineRole;
-  /** Empty where no instance is known. */
+  /** Empty if the machine has no instance. */
   readonly instanceId: string;
-  /** Name of its Node object; only workers that have an instance have one. */
+  /** Name of its Node object. Only for worker nodes that have an instance. */
   readonly node?: string;
-  /** What it is of the zone's etcd clusters; only directors are. */
+  /** Its etcd memberships. Only for directors. */
   readonly members?: readonly MemberOf[];
   readonly force: boolean;
   readonly last: boolean;
   readonly parts: readonly { readonly step: string; readonly kind: string; readonly id: string }[];
-  /** What an approval is given for. */
+  /** Identifies the plan for approval. */
   readonly hash: string;
 }
 
-/** What is irreversible about a removal, as `explain` and a refused abort say it. */
-export const NO_RETURN = 'its machine is being terminated, and a machine that is gone cannot be brought back';
+/** Why a removal cannot be aborted after its commit point. Shown by `explain` and when an abort is refused. */
+export const NO_RETURN = 'its machine is being terminated, which cannot be undone';
 
 /**
- * Plans the removal of one machine. Pure: command line and workflow come to the same.
+ * Plans the removal of one machine. Pure, so the CLI and the workflow compute the same plan.
  *
- * @param parts everything that the manifest lists of the machine
- * @param going those of them that go; all of them without it
+ * @param parts all manifest entries of the machine
+ * @param going the entries to delete; default: all of them
  * @throws {ZonewrightError} `Conflict` when the zone is not active, has no such instance, or would lose the last of a role
  */
 export function planRemove(
@@ -65,15 +65,15 @@ export function planRemove(
     new ZonewrightError('Conflict', `Cannot remove ${machine} from zone "${zone}": ${why}`);
   const { role, slot } = machineNamed(machine) ?? {};
   if (role === undefined || slot === undefined || parts.length === 0) throw refuse('it has no such machine');
-  const there = refsOf(parts).get(instanceStep(machine))?.id;
-  if (there !== instanceId)
-    throw refuse(`it is instance "${there ?? 'none'}", expected "${instanceId ?? 'none'}"`);
+  const actualId = refsOf(parts).get(instanceStep(machine))?.id;
+  if (actualId !== instanceId)
+    throw refuse(`it is instance "${actualId ?? 'none'}", expected "${instanceId ?? 'none'}"`);
   const others = about.machines.filter((other) => other !== machine && machineNamed(other)?.role === role);
   if (others.length === 0 && !last) throw refuse(`it is the last ${role}`);
-  // Machines are told at their boot whom to ask for names, and never again.
+  // Machines get their DNS server addresses once, at boot.
   if (role === 'border' && slot === 0 && !last)
     throw refuse(
-      'all machines ask its address for names first; "zonewright node replace" gives that another machine',
+      'all machines use its address as their first DNS server; use "zonewright node replace" instead',
     );
   const plan = {
     zone,
@@ -91,7 +91,7 @@ export function planRemove(
   return { ...plan, hash: sha256Hex(canonicalJson({ remove: plan })) };
 }
 
-/** What is done to a node before its machine goes, and undone when the removal is given up. */
+/** The steps that take a node out of service before it is terminated. They are undone if the removal is aborted. */
 export function drainSteps({ domain, machine, instanceId, node = '' }: RemovePlan): {
   readonly leave: readonly PlannedStep[];
   readonly off: readonly PlannedStep[];
@@ -104,13 +104,13 @@ export function drainSteps({ domain, machine, instanceId, node = '' }: RemovePla
         ...common,
         step: step('cordon'),
         kind: 'node-cordon',
-        summary: `letting ${machine} take no new pods`,
+        summary: `cordoning ${machine}`,
       },
       {
         ...common,
         step: step('withdrawal'),
         kind: 'node-withdrawal',
-        summary: `withdrawing the services of ${machine} from the routers`,
+        summary: `deregistering the services on ${machine} from the routers`,
         after: [step('cordon')],
       },
     ],
@@ -119,7 +119,7 @@ export function drainSteps({ domain, machine, instanceId, node = '' }: RemovePla
         ...common,
         step: step('out-of-service'),
         kind: 'node-out-of-service',
-        summary: `telling Kubernetes that ${machine} is off`,
+        summary: `marking ${machine} as out of service`,
       },
     ],
   };

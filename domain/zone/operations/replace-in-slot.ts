@@ -8,8 +8,8 @@ import type { UserDataOf } from '../steps/machine-steps.ts';
 import { aboutZone, type ManifestEntry, type ZoneManifest } from '../state/manifest.ts';
 import { planRemove, type RemovePlan, type RemoveRequest } from './remove.ts';
 
-/** What goes with a machine; its address, its data and its votes are its slot's. */
-const OF_MACHINE: readonly Kind[] = [
+/** Resource kinds that are replaced with a machine. Its address, data volume and etcd membership stay with the slot. */
+const REPLACED_KINDS: readonly Kind[] = [
   'instance',
   'machine-certificates',
   'dns-records',
@@ -23,21 +23,21 @@ const OF_MACHINE: readonly Kind[] = [
 export interface InSlotPlan {
   readonly join: JoinPlan;
   readonly remove: RemovePlan;
-  /** How many of each the zone has: of a single one nobody answers meanwhile. */
+  /** The zone's machine counts. If a role has only one machine, it is unavailable during the replacement. */
   readonly inSlot: { readonly directors: number; readonly borders: number };
   readonly hash: string;
 }
 
-/** True for a director or a worker whose data outlives its machine, and for a border, whose addresses do. */
+/** Whether a machine has a data volume or an Elastic IP that its replacement takes over. */
 export const hasSlot = (parts: readonly ManifestEntry[]): boolean =>
   parts.some(({ kind, ref }) => ['data-volume', 'elastic-ip'].includes(kind) && ref !== undefined);
 
 /**
- * Plans another machine for a slot: the old one goes first, since two cannot have one address. The next
- * director finds the data of etcd and is the same member.
+ * Plans the replacement of a machine in its own slot. The old one is removed first, because both need the same address. A
+ * new director takes over the etcd data and is the same etcd member.
  *
- * @param parts everything that the manifest lists of the slot; its machine may be gone
- * @param like what a worker is to be
+ * @param parts all manifest entries of the slot, whose instance may already be gone
+ * @param like the pool and labels of a new worker node
  */
 export function planInSlot(
   manifest: ZoneManifest,
@@ -51,19 +51,19 @@ export function planInSlot(
   const others = about.machines.filter((name) => name !== machine);
   const role = machineNamed(machine)?.role ?? 'director';
   const all = joinSteps({ ...about, machines: others }, { role, machine, ...like }, userDataOf);
-  const join = joinPlan({ ...all, ...madeAnew(all.steps) }, manifest.made);
-  const going = parts.filter(({ kind }) => OF_MACHINE.includes(kind));
+  const join = joinPlan({ ...all, ...recreationSteps(all.steps) }, manifest.made);
+  const going = parts.filter(({ kind }) => REPLACED_KINDS.includes(kind));
   const remove = planRemove(about, parts, { ...request, last: true }, going);
   const count = (of: MachineRole) => about.machines.filter((name) => machineNamed(name)?.role === of).length;
   const hash = sha256Hex(canonicalJson({ replaceInSlot: [join.hash, remove.hash, count(role)] }));
   return { join, remove, inSlot: { directors: count('director'), borders: count('border') }, hash };
 }
 
-/** Those of a join's steps that make the machine, and what they need of the zone. */
-function madeAnew(all: readonly PlannedStep[]) {
-  const stays = new Set(all.filter(({ kind }) => !OF_MACHINE.includes(kind)).map(({ step }) => step));
+/** The join steps that recreate the machine, and the existing resources that they need. */
+function recreationSteps(all: readonly PlannedStep[]) {
+  const stays = new Set(all.filter(({ kind }) => !REPLACED_KINDS.includes(kind)).map(({ step }) => step));
   const steps = all
-    .filter(({ kind }) => OF_MACHINE.includes(kind))
+    .filter(({ kind }) => REPLACED_KINDS.includes(kind))
     .map((step): PlannedStep => ({ ...step, after: step.after?.filter((name) => !stays.has(name)) ?? [] }));
   const made = new Set(steps.map(({ step }) => step));
   const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();

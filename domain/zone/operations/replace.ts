@@ -16,29 +16,29 @@ import { dataVolumeStep } from '../steps/slot-steps.ts';
 import { isHost } from '../../hosts.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
-  /** Which slot the new one takes; a free one without it, or that of a director which leaves it. */
+  /** Name of the new machine. Default: the same slot if it has a volume or an Elastic IP, otherwise a free one. */
   readonly joining?: string | undefined;
-  /** Place of its pool in the zone's list of workers; needed where several have machines of this type. */
+  /** Index of its pool in `spec.workers`. Required if several pools have this instance type. */
   readonly pool?: number | undefined;
 }
 
-/** One machine that joins, and then another that goes; the other way round where it takes the other's slot. Plain JSON. */
+/** A join followed by a removal, or the reverse if the new machine needs the old one's slot. Plain JSON. */
 export interface ReplacePlan {
   readonly join: JoinPlan;
   readonly remove: RemovePlan;
-  /** Of a machine that leaves its slot to the next one. */
+  /** Set if the new machine takes over the old one's slot. */
   readonly inSlot?: InSlotPlan['inSlot'];
-  /** Of a director without a slot of its own where there is no room for one more: the next is a new member. */
+  /** Set if all director slots are taken and the director has no etcd volume. The replacement is a new etcd member. */
   readonly goesFirst?: true;
-  /** What an approval is given for. */
+  /** Identifies the plan for approval. */
   readonly hash: string;
 }
 
 /**
- * Plans the replacement of one machine: the join and the removal that it consists of, each as it would be alone but for a
- * director that has a slot.
+ * Plans the replacement of one machine as a join and a removal. Both are planned as usual, unless the new machine takes
+ * over the old one's slot.
  *
- * @throws {ZonewrightError} `Conflict` when either of them is refused; `InvalidInput` where the pool is not clear
+ * @throws {ZonewrightError} `Conflict` if the join or the removal is refused; `InvalidInput` if the pool is ambiguous
  */
 export function planReplace(
   manifest: ZoneManifest,
@@ -76,25 +76,26 @@ export function planReplace(
 const planAt = (parts: readonly ManifestEntry[], wanted: string): unknown =>
   parts.find(({ step }) => step === wanted)?.plan;
 
-/** What its node is labelled with now. */
+/** The labels of a machine's node, according to the manifest. */
 export const labelsOf = (machine: string, parts: readonly ManifestEntry[]) =>
   (planAt(parts, admissionStep(machine)) as PlanOf<'node-admission'> | undefined)?.labels;
 
-/** True for a worker that has such a volume for data as those of a pool have, or none as they. */
+/** Whether a worker node's data volume matches the pool's, or neither has one. */
 export function hasDataOf({ spec, made }: ZoneManifest, machine: string, pool: number): boolean {
   const has = planAt(made, dataVolumeStep(machine)) as PlanOf<'data-volume'> | undefined;
   return isSame(has?.volume ?? null, placeMachine(spec, 'worker', 0, pool).dataVolume ?? null);
 }
 
-/** @throws {ZonewrightError} `Conflict` where the next machine could not take the volume over */
+/** @throws {ZonewrightError} `Conflict` if the replacement could not take over the data volume */
 function mustKeepData(manifest: ZoneManifest, machine: string, joining: string, pool = -1): void {
-  // Which pools there are is said by the join.
+  // An unknown pool is reported when the join is planned.
   if (joining === machine && (!(pool in manifest.spec.workers) || hasDataOf(manifest, machine, pool))) return;
-  const why = 'its data would be lost; the next one needs its slot, and a pool with such a "dataVolume"';
+  const why =
+    'its data would be lost; the replacement needs the same slot, and a pool with the same "dataVolume"';
   throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
 }
 
-/** The only pool with machines of its type and use; nothing where that does not tell. */
+/** The only pool that matches the machine's type, data volume and `pods` setting, or `undefined` if there is not just one. */
 function poolOf(
   manifest: ZoneManifest,
   machine: string,
@@ -103,7 +104,7 @@ function poolOf(
   const { instanceType } = (planAt(parts, instanceStep(machine)) ?? {}) as Partial<PlanOf<'instance'>>;
   const hasPods = carriesPods(labelsOf(machine, parts));
   const pools = [...manifest.spec.workers.entries()].filter(([at]) => hasDataOf(manifest, machine, at));
-  // Of a slot without a machine only the volume tells.
+  // For a slot without an instance, only the volume can be compared.
   const like = pools.filter(
     ([, { pods = true, ...pool }]) =>
       instanceType === undefined || (pool.instanceType === instanceType && pods === hasPods),

@@ -20,7 +20,7 @@ import {
 import { tagged } from '../steps/tagged-steps.ts';
 import { usedBy } from '../state/used-by.ts';
 
-/** What a zone's etcd is brought back from, and on which machine. Plain JSON. */
+/** The backup to restore a zone's etcd from, and the director to restore it on. Plain JSON. */
 export interface RestorePlan {
   readonly zone: string;
   readonly environment: string;
@@ -30,29 +30,29 @@ export interface RestorePlan {
     SnapshotRecord,
     'key' | 'versionId' | 'sha256' | 'bytes' | 'nonce' | 'lastRevision'
   >;
-  /** The director that is replaced: halted first, removed once the zone works again. */
+  /** The director to replace. It is stopped first, and removed once the zone works again. */
   readonly old: { readonly machine: string; readonly instanceId: string };
   readonly machine: MachinePlan;
   readonly steps: readonly PlannedStep[];
-  /** The parts of the zone that the steps use, by step. */
+  /** The existing resources that the steps use, by step id. */
   readonly uses: Readonly<Record<string, PartRef>>;
-  /** When the zone was created: backups of an earlier one of its name are not its own. */
+  /** When the zone was created. It distinguishes the zone from an earlier one with the same name. */
   readonly zoneCreatedAt: string;
-  /** What an approval is given for. */
+  /** Identifies the plan for approval. */
   readonly hash: string;
 }
 
-/** More than anybody writes while a restore is under way, or has written since the last backup. */
-const MARGIN = 1_000_000_000;
+/** More revisions than can be written between the last backup and the end of a restore. */
+const REVISION_MARGIN = 1_000_000_000;
 
 /**
- * What is added to all revisions. Kubernetes' clients watch from revisions that they have seen; etcd must never give
- * one of them a second time (https://github.com/etcd-io/etcd/issues/16028). A zone that was restored before has had
- * higher ones than an older backup knows of; and where it died before anybody backed it up, only the clock tells that
- * they were given: no etcd writes a million times a second.
+ * How much to bump etcd's revision in a restore. Kubernetes clients watch from revisions that they have seen, so etcd must
+ * never reuse one (https://github.com/etcd-io/etcd/issues/16028). A zone that was restored before has used higher revisions
+ * than an older backup contains. If it failed again before its next backup, no record of them exists, so the clock sets a
+ * lower bound too: etcd never writes a million revisions per second.
  *
  * @param seen revisions that the zone's etcd is known to have had
- * @param nowMs when it is restored, in milliseconds since 1970
+ * @param nowMs the time of the restore, in milliseconds since the epoch
  */
 export function revisionBump(
   { lastRevision }: Pick<SnapshotRecord, 'lastRevision'>,
@@ -60,7 +60,7 @@ export function revisionBump(
   nowMs = 0,
 ): number {
   const highest = Math.max(...[lastRevision, ...seen].map(Number));
-  return Math.max(highest + MARGIN, nowMs * 1_000) - Number(lastRevision);
+  return Math.max(highest + REVISION_MARGIN, nowMs * 1_000) - Number(lastRevision);
 }
 
 export const haltStep = (machine: string): StepName<'instance-halt'> => `${machineFolder(machine)}halt`;
@@ -68,7 +68,7 @@ export const snapshotStep = (machine: string): StepName<'snapshot-copy'> =>
   `${machineFolder(machine)}snapshot`;
 
 /**
- * Plans a restore. Pure: whoever shows the plan and whoever carries it out come to the same.
+ * Plans a restore. Pure, so the CLI and the workflow compute the same plan.
  *
  * @param userDataOf renders the machine's user data: `nodeUserData` of `machine/`
  * @throws {ZonewrightError} `InvalidInput` for a backup that is not proven or of another zone; `Conflict` for a zone
@@ -109,7 +109,7 @@ function oldDirector({ zone, machines }: ZoneAbout, parts: readonly ManifestEntr
     return { machine, instanceId };
   throw new ZonewrightError(
     'Conflict',
-    `Cannot restore zone "${zone}": it has ${directors.length} directors (${directors.join(', ')}), supported is 1; remove others first with "zonewright node remove"`,
+    `Cannot restore zone "${zone}": it has ${directors.length} directors (${directors.join(', ')}), but a restore needs exactly 1; remove the others first with "zonewright node remove"`,
   );
 }
 
@@ -118,12 +118,12 @@ function freshDirector({ zone, spec, machines }: ZoneAbout): MachinePlan {
     (slot) => !machines.includes(`director-${slot}`),
   );
   if (free !== undefined) return placeMachine(spec, 'director', free);
-  throw new ZonewrightError('Conflict', `Cannot restore zone "${zone}": no slot of a director is free`);
+  throw new ZonewrightError('Conflict', `Cannot restore zone "${zone}": no director slot is free`);
 }
 
 /**
- * The fresh director boots and gets its certificates while the old one still serves. Only then is that halted and the
- * snapshot put where the fresh one waits for it. An abort starts the old one again, after the fresh one is gone.
+ * The new director boots and gets its certificates while the old one is still serving. Then the old one is stopped, and the
+ * snapshot is copied to the new one. An abort deletes the new director and then starts the old one again.
  */
 function directorSteps(
   { spec, facts, zone, imageId, machines }: ZoneAbout,
@@ -135,7 +135,7 @@ function directorSteps(
   if (facts === undefined)
     throw new ZonewrightError(
       'Conflict',
-      `Cannot restore zone "${zone}": its manifest keeps no facts of its plan, since an earlier version made it`,
+      `Cannot restore zone "${zone}": its manifest has no "facts", because an earlier version created it`,
     );
   const borders = machines.flatMap((name) => {
     const named = machineNamed(name);
@@ -168,7 +168,7 @@ function directorSteps(
         from: { key, versionId },
         sha256,
         bytes,
-        // Raised by what is seen when it is made.
+        // The workflow raises this with the revisions that are known when the step runs.
         bumpRevision: revisionBump({ lastRevision }, []),
         roleId: output(roleStep('director')),
         instanceId: output(instanceStep(machine.name)),
@@ -180,9 +180,9 @@ function directorSteps(
 }
 
 /**
- * What a zone is brought back from. A partly proven backup is one, too: who has only that needs it.
+ * The snapshot to restore from. A partly proven backup is accepted, because it may be the only one left.
  *
- * @throws {ZonewrightError} `InvalidInput` unless it is a proven backup of this very zone
+ * @throws {ZonewrightError} `InvalidInput` unless it is a proven backup of this zone
  */
 export function provenSnapshot(
   { zone, domain, createdAt }: Pick<ZoneAbout, 'zone' | 'domain' | 'createdAt'>,
@@ -192,10 +192,12 @@ export function provenSnapshot(
     new ZonewrightError('InvalidInput', `Cannot restore zone "${zone}" from backup "${backup}": ${why}`);
   if (unreadable !== undefined) throw refuse(unreadable.join('\n'));
   if (claim === undefined || claim.zone !== zone || claim.domain !== domain)
-    throw refuse(`it is of ${claim ? `zone "${claim.domain}"` : 'an unknown zone'}, expected "${domain}"`);
+    throw refuse(
+      `it belongs to ${claim ? `zone "${claim.domain}"` : 'an unknown zone'}, expected "${domain}"`,
+    );
   if (claim.zoneCreatedAt !== createdAt)
     throw refuse(
-      `it is of a zone of this name that was created at ${claim.zoneCreatedAt}, this one at ${createdAt}`,
+      `it belongs to a zone of the same name that was created at ${claim.zoneCreatedAt}; this one was created at ${createdAt}`,
     );
   if (!isProven({ state }) || snapshot === undefined)
     throw refuse(

@@ -1,4 +1,4 @@
-/** How the directors and the borders of a zone come to be what its file says: one at a time, so that the others serve. */
+/** Plans updates of directors and borders. They change one at a time, so that the others keep serving. */
 import { directorSlots } from '../layout/addresses.ts';
 import { planJoin, type JoinPlan } from './join.ts';
 import { machineNamed, ofMachine } from '../layout/machine-names.ts';
@@ -8,49 +8,51 @@ import { instanceOf, isAsPlaced } from '../layout/pools.ts';
 import { planRemove, type RemovePlan } from './remove.ts';
 import { hasSlot, planInSlot, type InSlotPlan } from './replace-in-slot.ts';
 
-/** A machine that joins, one that goes, or one that takes the place of another. */
+/** One step of an update: a join, a removal, or both for a replacement. */
 export interface UpdateMove {
   readonly join?: JoinPlan;
   readonly remove?: RemovePlan;
-  /** The one that goes leaves its slot to the one that joins. */
+  /** Set if the joining machine takes over the slot of the removed one. */
   readonly inSlot?: InSlotPlan['inSlot'];
 }
 
-/** A machine that takes the slot of another. */
+/** The replacement of a machine in its own slot. */
 export type SlotMove = Omit<InSlotPlan, 'hash'>;
 
 type Role = 'director' | 'border';
 
 /**
- * Slots that wait for a machine come first, then those that are too few; then others are replaced, and those that are too many go.
+ * Plans in this order: repair incomplete slots, add missing machines, replace outdated ones, remove surplus ones.
  *
- * @param next the manifest with what the zone is to be
- * @returns also the manifest as it will be, as far as later plans need it
+ * @param next the manifest with the new spec
+ * @returns the moves, and an approximation of the resulting manifest for planning further moves
  */
 export function coreMoves(next: ZoneManifest, role: Role, userDataOf: UserDataOf) {
-  const course = new Moves(next, role, userDataOf);
+  const planner = new MovePlanner(next, role, userDataOf);
   const { count } = next.spec[role];
-  const there = course.machines;
-  const stale = there
+  const existing = planner.machines;
+  const stale = existing
     .slice(0, count)
-    .filter((machine) => !isWhole(next, machine) || !isAsPlaced(next, machine));
-  for (const machine of stale.filter((one) => !isWhole(next, one))) course.replace(machine);
-  while (course.machines.length < count) course.join();
-  for (const machine of stale.filter((one) => isWhole(next, one))) course.replace(machine);
-  for (const machine of there.slice(count).toReversed()) course.remove(machine);
-  return { moves: course.moves, then: course.manifest };
+    .filter((machine) => !isComplete(next, machine) || !isAsPlaced(next, machine));
+  for (const machine of stale.filter((one) => !isComplete(next, one))) planner.replace(machine);
+  while (planner.machines.length < count) planner.join();
+  for (const machine of stale.filter((one) => isComplete(next, one))) planner.replace(machine);
+  for (const machine of existing.slice(count).toReversed()) planner.remove(machine);
+  return { moves: planner.moves, then: planner.manifest };
 }
 
-/** Replaces the borders that are not as the manifest says, and adds or removes none. Half-replaced ones come first. */
+/** Replaces the borders that do not match the manifest, incomplete ones first. Does not change their number. */
 export function borderReplacements(next: ZoneManifest, userDataOf: UserDataOf): SlotMove[] {
-  const course = new Moves(next, 'border', userDataOf);
-  const broken = course.machines.filter((machine) => !isWhole(next, machine));
-  const outdated = course.machines.filter((machine) => isWhole(next, machine) && !isAsPlaced(next, machine));
-  return [...broken, ...outdated].map((machine) => course.replaceInSlot(machine));
+  const planner = new MovePlanner(next, 'border', userDataOf);
+  const broken = planner.machines.filter((machine) => !isComplete(next, machine));
+  const outdated = planner.machines.filter(
+    (machine) => isComplete(next, machine) && !isAsPlaced(next, machine),
+  );
+  return [...broken, ...outdated].map((machine) => planner.replaceInSlot(machine));
 }
 
-/** False for a slot whose last replacement or join was ended half way. */
-function isWhole({ made }: ZoneManifest, machine: string): boolean {
+/** False if the slot's last join or replacement was interrupted. */
+function isComplete({ made }: ZoneManifest, machine: string): boolean {
   const refs = refsOf(made);
   const member = made.find(({ step }) => step === discoveryStep(machine))?.plan as
     { instanceId: string } | undefined;
@@ -59,8 +61,8 @@ function isWhole({ made }: ZoneManifest, machine: string): boolean {
   return isKnown && refs.has(certificatesStep(machine));
 }
 
-/** Each move is planned from the zone as those before it leave it. */
-class Moves {
+/** Plans each move against the manifest that the previous moves produce. */
+class MovePlanner {
   readonly moves: UpdateMove[] = [];
   manifest: ZoneManifest;
   readonly #role: Role;
@@ -93,7 +95,7 @@ class Moves {
     const parts = partsOf(this.manifest, ofMachine(machine));
     if (hasSlot(parts)) return void this.replaceInSlot(machine);
     const hasRoom =
-      this.machines.length < directorSlots(this.manifest.spec) && isWhole(this.manifest, machine);
+      this.machines.length < directorSlots(this.manifest.spec) && isComplete(this.manifest, machine);
     if (hasRoom) this.join();
     this.remove(machine);
     if (!hasRoom) this.join();
@@ -111,7 +113,7 @@ class Moves {
     return { machine, instanceId: instanceOf(this.manifest, machine), force: false };
   }
 
-  /** Later machines only wait for its certificates, and use nothing of it. */
+  /** Records a planned join. Later joins depend only on its certificates step, so a placeholder for that is enough. */
   #has({ machine, environment }: JoinPlan): void {
     const step = certificatesStep(machine.name);
     const owner = { environment, operation: '', step, incarnation: 1, name: machine.name };

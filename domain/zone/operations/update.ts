@@ -1,3 +1,4 @@
+/** Plans the update of a zone to a changed zone file: worker nodes, labels, and the plan as a whole. */
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { isHost } from '../../hosts.ts';
@@ -10,6 +11,7 @@ import { freeWorkers, successorOf } from './join-slot.ts';
 import { planJoin } from './join.ts';
 import { planLabels, type LabelPlan } from './label.ts';
 import { layOut } from '../layout/layout.ts';
+import { INSTANCE_OPTION_NAMES } from '../spec/instance-options.ts';
 import { selfReplaceText } from '../spec/machine-fields.ts';
 import { machineFolder, ofMachine } from '../layout/machine-names.ts';
 import type { UserDataOf } from '../steps/machine-steps.ts';
@@ -24,9 +26,11 @@ import type { ZoneSpec } from '../spec/spec.ts';
 import { changesOf, type Changes, type Tags } from '../spec/tags.ts';
 import { coreMoves, type UpdateMove } from './update-core.ts';
 
-// How the workers of a zone come to be what its file says.
-
-/** Those that join come first, those that only go last. @param next the manifest with what the zone is to be */
+/**
+ * Plans the changes to worker nodes. Joins come first, and plain removals last.
+ *
+ * @param next the manifest with the new spec
+ */
 export function workerMoves(next: ZoneManifest, userDataOf: UserDataOf): UpdateMove[] {
   const { leaving, lacking } = compareWorkers(next);
   const withData = leaving.filter((machine) => hasSlot(partsOf(next, ofMachine(machine))));
@@ -36,9 +40,9 @@ export function workerMoves(next: ZoneManifest, userDataOf: UserDataOf): UpdateM
 }
 
 /**
- * A worker with data leaves it to the next machine of its slot, which is taken from `lacking`.
+ * Replaces a worker node that has a data volume in its own slot, and removes the chosen pool from `lacking`.
  *
- * @throws {ZonewrightError} `Conflict` where no pool wants it: a change of a file never deletes data
+ * @throws {ZonewrightError} `Conflict` if no pool can take the volume: an update never deletes data
  */
 function inSlot(next: ZoneManifest, machine: string, lacking: number[], userDataOf: UserDataOf): UpdateMove {
   const { zone, made } = next;
@@ -75,22 +79,22 @@ function surge(
     free = free.filter((name) => name !== machine);
     if (machine !== undefined) joined.push(machine);
     const remove = old === undefined ? {} : { remove: removal(next, old, joined) };
-    // Once there are no others, the slots of those that are gone by then.
+    // Slots freed by earlier moves are reused only when no other slot is free.
     if (old !== undefined) free.push(old);
     if (pool === undefined) return remove;
     const labels = old !== undefined && bearsLabels(next, old, pool) ? labelsOf(old, next.made) : undefined;
-    const then = machine === undefined ? next : without(next, machine);
+    const then = machine === undefined ? next : withoutMachine(next, machine);
     return { ...remove, join: planJoin(then, { role: 'worker', machine, pool, labels }, userDataOf) };
   });
 }
 
-/** A worker that goes, and the pool that lacks one. */
+/** A worker node to remove, and the pool that gets a new one. */
 interface Pair {
   readonly old?: string;
   readonly pool?: number | undefined;
 }
 
-/** Each gives its place to one of its own pool, where that lacks any: what people have labelled it with stays. */
+/** Pairs each leaving node with its own pool if possible, so that its replacement keeps the labels that users added. */
 function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonly number[]): Pair[] {
   const open = [...lacking];
   return leaving.map((old) => {
@@ -100,8 +104,8 @@ function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonl
   });
 }
 
-/** The zone once a machine is gone whose slot is taken again. */
-const without = (manifest: ZoneManifest, machine: string): ZoneManifest => ({
+/** The manifest without a machine whose slot is about to be reused. */
+const withoutMachine = (manifest: ZoneManifest, machine: string): ZoneManifest => ({
   ...manifest,
   made: manifest.made.filter(({ step }) => !step.startsWith(machineFolder(machine))),
 });
@@ -113,14 +117,13 @@ function removal(manifest: ZoneManifest, machine: string, joining: readonly stri
   return planRemove({ ...about, machines: [...about.machines, ...joining] }, parts, request);
 }
 
-// Labels and groups that a zone's file has changed are changed on the nodes that are there.
-
 /**
- * Only what differs between the two files: what people have given to a node stays.
+ * Plans label and group changes on existing nodes. Only the differences between the old and the new spec are applied, so
+ * labels that users added to a node are kept.
  *
- * @returns also the manifest as it will be
+ * @returns the label plans, and the manifest after they have been applied
  */
-function relabelling(
+function planRelabelling(
   manifest: ZoneManifest,
   spec: ZoneSpec,
 ): { readonly labels: LabelPlan[]; readonly then: ZoneManifest } {
@@ -136,8 +139,8 @@ function relabelling(
         (_, at) => !isHost(instanceOf(manifest, machine)) && bearsLabels(manifest, machine, at),
       );
     const changes = changesOf(
-      { ...manifest.spec.labels, ...ofPool(manifest.spec, pool) },
-      { ...spec.labels, ...successorOfInUpdateLabels(manifest.spec, spec, pool) },
+      { ...manifest.spec.labels, ...poolLabels(manifest.spec, pool) },
+      { ...spec.labels, ...newPoolLabels(manifest.spec, spec, pool) },
     );
     const open = Object.entries(changes).filter(
       ([key, value]) => has && (ownValue(has, key) ?? null) !== value,
@@ -152,83 +155,90 @@ function relabelling(
   };
 }
 
-const ofPool = ({ workers }: ZoneSpec, at: number): Tags => ({
+const poolLabels = ({ workers }: ZoneSpec, at: number): Tags => ({
   ...workers[at]?.labels,
   ...groupLabels(workers[at]?.groups ?? []),
 });
 
-/** Pools have no names. One has become that at its place, unless the list is shorter now, or either has only moved in it. */
-function successorOfInUpdateLabels(before: ZoneSpec, after: ZoneSpec, pool: number): Tags {
-  const [was, is] = [ofPool(before, pool), ofPool(after, pool)];
+/**
+ * The labels of a pool in the new spec. Pools have no names, so they are matched by index, unless a pool was removed or
+ * the list was only reordered.
+ */
+function newPoolLabels(before: ZoneSpec, after: ZoneSpec, pool: number): Tags {
+  const [was, is] = [poolLabels(before, pool), poolLabels(after, pool)];
   const count = (spec: ZoneSpec, labels: Tags) =>
-    spec.workers.filter((_, at) => isSame(ofPool(spec, at), labels)).length;
+    spec.workers.filter((_, at) => isSame(poolLabels(spec, at), labels)).length;
   const hasChanged = count(after, was) < count(before, was) && count(after, is) > count(before, is);
   return hasChanged && after.workers.length >= before.workers.length ? is : was;
 }
 
 export interface UpdateRequest {
-  /** What the zone is to be. */
+  /** The new spec. */
   readonly spec: ZoneSpec;
   readonly imageId: string;
 }
 
-/** How a zone comes to be what its file says. Plain JSON. */
+/** The changes that make a zone match its zone file. Plain JSON. */
 export interface UpdatePlan {
   readonly zone: string;
   readonly domain: string;
-  /** Rules of security groups and ports of load balancers; they are changed before any machine is. */
+  /** Changes to security group rules and load balancer ports. They are applied before any machine changes. */
   readonly rules: readonly Amendment[];
   readonly labels: readonly LabelPlan[];
-  /** Absent where they stay. */
+  /** Changes to AWS tags. Absent if there are none. */
   readonly tags?: Changes | undefined;
   readonly moves: readonly UpdateMove[];
-  /** What becomes of its watch, where the file says another `selfReplace` than before. */
+  /** Describes the new `selfReplace` setting. Absent if it has not changed. */
   readonly watch?: string | undefined;
-  /** What an approval is given for. */
+  /** Identifies the plan for approval. */
   readonly hash: string;
 }
 
-/** Enough of it for a history, however many machines there are. */
+/** A summary of the plan that fits into a workflow history for a zone of any size. */
 export interface UpdateOutline extends Pick<UpdatePlan, 'domain' | 'hash' | 'watch' | 'tags'> {
-  /** How many nodes get other labels; absent in plans of earlier releases. */
+  /** Number of nodes whose labels change. Absent in plans of earlier releases. */
   readonly labels?: number;
-  /** How many groups get other rules; absent in plans of earlier releases. */
+  /** Number of security groups whose rules change. Absent in plans of earlier releases. */
   readonly rules?: number;
   /** etcd is backed up first. */
   readonly backsUp?: boolean;
-  /** Moves that only add workers, which follow one another; `to` is none of them. */
+  /** Index range of the consecutive moves that only add worker nodes. `to` is exclusive. */
   readonly adds?: { readonly from: number; readonly to: number };
   /** Names of machines. */
   readonly moves: readonly { readonly join?: string; readonly remove?: string }[];
 }
 
-/** What can be changed while the zone is there. */
-const CHANGEABLE = [
+type Section = 'border' | 'director' | 'api' | 'hosts';
+
+/** A key of the zone file, such as `tags` or `border.count`. */
+type SpecPath =
+  keyof ZoneSpec | { [S in Section]: `${S}.${keyof NonNullable<ZoneSpec[S]> & string}` }[Section];
+
+const MACHINE_KEYS = ['count', 'instanceType', 'rootVolume', ...INSTANCE_OPTION_NAMES] as const;
+
+/** The keys that can be changed in an existing zone. */
+const CHANGEABLE: readonly string[] = [
   'workers',
   'selfReplace',
   'image',
-  ...['count', 'instanceType', 'rootVolume', 'tenancy', 'ephemeral', 'publicPorts', 'sshFrom', 'spot'].map(
-    (field) => `border.${field}`,
-  ),
-  'director.count',
-  'director.instanceType',
-  'director.rootVolume',
-  'director.tenancy',
-  'director.ephemeral',
+  ...MACHINE_KEYS.flatMap((key) => [`border.${key}`, `director.${key}`] as const),
+  'border.publicPorts',
+  'border.sshFrom',
+  'border.spot',
   'labels',
   'tags',
   'api.from',
   'hosts.proxy',
   'hosts.packages',
   'hostVolumes',
-];
+] satisfies SpecPath[];
 
 /**
- * Plans from what the manifest says of each part, so that an update which was ended half way is finished by the next. Directors
- * come before workers: no kubelet may be newer than an API server (https://kubernetes.io/releases/version-skew-policy/).
+ * Compares the new spec with each resource in the manifest, so the next update finishes an interrupted one. Directors come
+ * before worker nodes: no kubelet may be newer than an API server (https://kubernetes.io/releases/version-skew-policy/).
  *
- * @throws {InvalidInput} naming what cannot be changed
- * @throws {ZonewrightError} `Conflict` when the zone is not active or has no place
+ * @throws {InvalidInput} listing the keys that cannot be changed
+ * @throws {ZonewrightError} `Conflict` if the zone is not active or has no free slot
  */
 export function planUpdate(
   manifest: ZoneManifest,
@@ -237,7 +247,10 @@ export function planUpdate(
 ): UpdatePlan {
   mustBeActive(manifest);
   const { zone, domain, facts, made } = manifest;
-  const issues = [...unchangeable(zone, manifest.spec, spec), ...otherSlots(manifest.spec, spec)];
+  const issues = [
+    ...unchangeableIssues(zone, manifest.spec, spec),
+    ...directorSlotIssues(manifest.spec, spec),
+  ];
   if (issues.length > 0) throw new InvalidInput(`the file of zone "${zone}"`, issues);
   const groups = facts === undefined ? [] : securityGroupSteps(layOut(spec, facts));
   const rules = [
@@ -247,24 +260,24 @@ export function planUpdate(
     ),
     ...withPorts(made, spec),
   ];
-  const { labels, then } = relabelling(manifest, spec);
+  const { labels, then } = planRelabelling(manifest, spec);
   const changes = changesOf(manifest.spec.tags, spec.tags);
   const tags = Object.keys(changes).length === 0 ? undefined : changes;
   const directors = coreMoves({ ...then, spec, imageId }, 'director', userDataOf);
   const borders = coreMoves(directors.then, 'border', userDataOf);
   const moves = [...directors.moves, ...borders.moves, ...workerMoves(borders.then, userDataOf)];
   const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
-  const isWatchedSo = textOf(spec.selfReplace) === textOf(manifest.spec.selfReplace);
-  const watch = isWatchedSo ? undefined : selfReplaceText(spec.selfReplace);
+  const isWatchUnchanged = textOf(spec.selfReplace) === textOf(manifest.spec.selfReplace);
+  const watch = isWatchUnchanged ? undefined : selfReplaceText(spec.selfReplace);
   const hash = sha256Hex(canonicalJson({ update, rules, labels, tags, spec, imageId }));
   return { zone, domain, rules, labels, tags, moves, watch, hash };
 }
 
-/** Machines are told at their boot where directors may be. */
-function otherSlots(before: ZoneSpec, wanted: ZoneSpec): InputIssue[] {
+/** Machines get the list of director addresses at boot, so the number of director slots is fixed. */
+function directorSlotIssues(before: ZoneSpec, wanted: ZoneSpec): InputIssue[] {
   if (directorSlots(before) === directorSlots(wanted)) return [];
   const counts = directorSlots(before) > 3 ? '5' : '1 or 3';
-  const expected = `${counts}, since its machines know of ${directorSlots(before)} slots; "zonewright zone upgrade" changes that`;
+  const expected = `${counts}, because the zone's machines are configured for ${directorSlots(before)} director slots; use "zonewright zone upgrade" to change that`;
   return [{ path: 'director.count', value: wanted.director.count, expected }];
 }
 
@@ -286,7 +299,7 @@ export const updateOutline = ({
   tags,
   rules: rules.length,
   labels: labels.length,
-  // A slot without a machine has nothing to lose, and its etcd may not answer until it has one.
+  // An empty slot has no data to lose, and etcd may be unavailable until the slot has a machine again.
   backsUp: moves.some(({ remove }) => remove?.role === 'director' && remove.instanceId !== ''),
   adds: { from: moves.findIndex(onlyAdds), to: moves.findLastIndex(onlyAdds) + 1 },
   moves: moves.map(({ join, remove }) => ({
@@ -297,13 +310,13 @@ export const updateOutline = ({
 
 type Fields = Readonly<Record<string, unknown>>;
 
-function unchangeable(zone: string, before: Fields, wanted: Fields, above = ''): InputIssue[] {
+function unchangeableIssues(zone: string, before: Fields, wanted: Fields, above = ''): InputIssue[] {
   return [...new Set([...Object.keys(before), ...Object.keys(wanted)])].flatMap((name) => {
     const [path, had, value] = [above + name, before[name], wanted[name]];
     if (CHANGEABLE.includes(path) || textOf(had) === textOf(value)) return [];
     if (had && value && CHANGEABLE.some((one) => one.startsWith(`${path}.`)))
-      return unchangeable(zone, had as Fields, value as Fields, `${path}.`);
-    const expected = `${textOf(had)}, as zone "${zone}" has it: only machines, ports, labels and tags can be changed; "zonewright zone upgrade" changes all else`;
+      return unchangeableIssues(zone, had as Fields, value as Fields, `${path}.`);
+    const expected = `${textOf(had)}, the current value in zone "${zone}": only machines, ports, labels and tags can be changed; use "zonewright zone upgrade" for anything else`;
     return [{ path, value, expected }];
   });
 }

@@ -1,4 +1,4 @@
-/** When a machine of a zone that is off is replaced without asking anybody. */
+/** The zone watch: decides when a stopped or unresponsive machine is replaced automatically. */
 import { z } from 'zod';
 import { DAY, MINUTE, duration } from '../../durations.ts';
 import { QUEUES } from '../../queues.ts';
@@ -11,20 +11,20 @@ import {
   type MachinesSeen,
 } from '../state/witnesses.ts';
 
-/** What a person allows once, for as long as the zone is watched. */
+/** The limits that a user approves once for all automatic replacements. */
 export const watchRulesSchema = z.strictObject({
-  /** How long a machine must have been off, milliseconds. */
+  /** How long a machine must be down before it is replaced, in milliseconds. */
   afterMs: z
     .number()
     .int()
     .positive()
     .default(5 * MINUTE),
-  /** Replacements within a day; more need a person. */
+  /** Maximum number of automatic replacements in 24 hours. */
   most: z.number().int().min(1).default(3),
 });
 export type WatchRules = z.output<typeof watchRulesSchema>;
 
-/** Who allows what. */
+/** The rules, and the user who approved them. */
 export type StandingApproval = WatchRules & { readonly approvedBy: string };
 export const approvalOf = ({ approvedBy, afterMs, most }: StandingApproval): StandingApproval => ({
   approvedBy,
@@ -32,7 +32,11 @@ export const approvalOf = ({ approvedBy, afterMs, most }: StandingApproval): Sta
   most,
 });
 
-/** Carries on since when each is off. @param at ISO 8601 */
+/**
+ * The machines that are down now, each with the time when it was first seen down.
+ *
+ * @param at the current time, ISO 8601
+ */
 export const stillOff = (
   before: readonly MachineOff[],
   { off: now }: Pick<MachinesSeen, 'off'>,
@@ -45,29 +49,31 @@ export const stillOff = (
 
 export interface Judgement {
   readonly replace?: MachineOff;
-  /** Whether it is replaced all the same is for a person to say. */
+  /** A machine that is replaced only if a user approves. */
   readonly ask?: MachineOff;
-  /** Why a machine that is off is left to people. */
+  /** Why a machine that is down is not replaced automatically now. */
   readonly because?: string;
-  /** When to judge again though nothing has changed, milliseconds. */
+  /** When to evaluate again even if nothing changes, in milliseconds from now. */
   readonly againMs?: number;
 }
 
-interface Judged extends Pick<MachinesSeen, 'machines' | 'names'> {
+interface Observation extends Pick<MachinesSeen, 'machines' | 'names'> {
   readonly off: readonly MachineOff[];
-  /** No API server is reached: who is silent then may only be cut off. */
+  /** True if no API server is reachable. An unresponsive machine may then only be cut off by the network. */
   readonly isBlind?: boolean;
 }
 
 /**
- * Which machine is to be replaced now, if any.
+ * Decides which machine to replace now, if any.
  *
- * @param done when machines were replaced, ISO 8601
- * @param failed why machines could not be replaced, by their instance: people have to look at them
+ * The watch compares the `because` texts with its memo during replay, so they must not change. `displayText` rewords them.
+ *
+ * @param done the times of earlier replacements, ISO 8601
+ * @param failed errors of failed replacements, by instance id; these machines are left to an operator
  */
 export function judge(
   { afterMs, most }: WatchRules,
-  seen: Judged,
+  seen: Observation,
   { done, failed }: { readonly done: readonly string[]; readonly failed: Readonly<Record<string, string>> },
   now: number,
 ): Judgement {
@@ -102,25 +108,25 @@ export function judge(
   };
 }
 
-/** `watches/<zone>.json` of the zone store: what a watch is begun with, also where Temporal has forgotten it. */
+/** The input of a watch, saved as `watches/<zone>.json` in the zone store so that it survives the loss of Temporal. */
 export const keptWatchSchema = z.object({
   ...watchRulesSchema.shape,
   zone: z.string().min(1),
   environment: z.string().min(1),
   bucket: z.string().min(3),
-  /** Who lets machines be replaced without being asked. */
+  /** The user who approved automatic replacements. */
   approvedBy: z.string().min(1),
-  /** Of the zone: by it another one of its name is told from it. */
+  /** When the zone was created. It distinguishes the zone from an earlier one with the same name. */
   createdAt: z.iso.datetime(),
 });
 export type KeptWatch = z.output<typeof keptWatchSchema>;
 
-/** The text that the zone store keeps. */
+/** Serializes a watch for the zone store. */
 export const watchText = (watch: KeptWatch): string => JSON.stringify({ format: 1, ...watch });
 
 export const watchKey = (zone: string): string => `watches/${zone}.json`;
 
-/** As Temporal is asked for it: in the place of one that is there. */
+/** Temporal start options for a watch. They terminate any watch that is already running for the zone. */
 export const watchOptions = (watch: KeptWatch) => ({
   taskQueue: QUEUES.workflows,
   workflowId: watchId(watch.zone),
@@ -132,13 +138,13 @@ export const watchOptions = (watch: KeptWatch) => ({
 export const watchId = (zone: string): string => `watch-${zone}`;
 export const WATCH_TYPE = 'ZoneWatch';
 
-/** What a watch says of itself, in its memo. */
+/** The status that a watch publishes in its memo. */
 export interface Watched extends StandingApproval {
   readonly off: readonly MachineOff[];
   readonly because?: string;
-  /** The first that is wrong, in the order of `zone health`. */
+  /** The first health problem, in the order of `zone health`. */
   readonly unhealthy?: string;
-  /** When it has replaced machines, ISO 8601. */
+  /** The times of its replacements, ISO 8601. */
   readonly done: readonly string[];
   readonly failed: Readonly<Record<string, string>>;
 }

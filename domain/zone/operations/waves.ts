@@ -1,4 +1,4 @@
-/** Many workers join in waves: what a history holds, and what one failure takes back, does not grow with the zone. */
+/** The worker nodes of a large zone join in waves. That bounds the workflow history, and how much one failure undoes. */
 import { batchesOf } from '../../batches.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
 import { withNode } from '../steps/node-step.ts';
@@ -6,9 +6,9 @@ import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
 import { machineFolder } from '../layout/machine-names.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 
-/** Workers that a zone has when it becomes active, at most. */
+/** Maximum number of worker nodes that join before the zone becomes active. */
 export const FIRST_WORKERS = 30;
-/** Workers that join at the same time: each adds up to 100 events to a history. */
+/** Number of worker nodes per wave. Each adds up to 100 events to the history. */
 export const WAVE = 10;
 
 /** Workers that join together. */
@@ -20,27 +20,27 @@ export interface Wave {
 export const hasWaves = ({ workers }: ZoneSpec): boolean =>
   workers.reduce((all, { count }) => all + count, 0) > FIRST_WORKERS;
 
-/** Of the machines that a zone is created with: it joins once the zone is active. */
+/** Whether one of a new zone's machines joins only after the zone is active. */
 export const joinsLater = ({ role, slot }: MachinePlan): boolean =>
   role === 'worker' && slot >= FIRST_WORKERS;
 
 const stepsOf = ({ name }: MachinePlan, steps: readonly PlannedStep[]): PlannedStep[] =>
   steps.filter(({ step }) => step.startsWith(machineFolder(name)));
 
-/** Steps of a new zone's machines, with those that a worker more has which joins it. */
+/** The steps of a new zone's machines, with the extra Node step for those that join later. */
 export const withJoins = (layout: ZoneLayout, steps: readonly PlannedStep[]): PlannedStep[] =>
   layout.machines.flatMap((machine) =>
     joinsLater(machine) ? withNode(layout, machine, stepsOf(machine, steps)) : stepsOf(machine, steps),
   );
 
-/** What follows once a zone is active. */
+/** The work that remains after the zone becomes active. */
 export interface Later {
   readonly waves: number;
-  /** Steps of the active zone that they use. */
+  /** The steps of the active zone that the waves depend on. */
   readonly needs: readonly string[];
 }
 
-/** The plan of a zone until it is active, and the waves that follow. */
+/** Splits a plan into the part that makes the zone active and the waves that follow. */
 export function inWaves<P extends Wave>(plan: P): { outline: P & { later: Later }; waves: Wave[] } {
   const waves = batchesOf(plan.machines.filter(joinsLater), WAVE).map((machines) => ({
     machines,

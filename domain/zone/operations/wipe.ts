@@ -4,24 +4,24 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Kind } from '../../resources/index.ts';
 import type { ZoneManifest } from '../state/manifest.ts';
 
-/** Where tags are looked for. */
+/** Identifies a zone without a manifest by its tag values. */
 export interface LostZone {
   readonly zone: string;
   readonly environment: string;
 }
 
-/** Something that bears the tags of a zone. */
+/** An AWS resource that has the zone's tags. */
 export interface Tagged {
   readonly kind: Kind;
   readonly id: string;
-  /** Operation that made it, as its tags say. */
+  /** The operation that created it, according to its tags. */
   readonly operation?: string;
 }
 
-/** All that bears the tags of a zone, as a person approves its removal. */
+/** The tagged resources that a wipe deletes. */
 export interface WipePlan {
   readonly count: number;
-  /** As many as a history may carry. */
+  /** The first resources, as many as fit into a workflow history. */
   readonly shown: readonly Tagged[];
   readonly hash: string;
 }
@@ -34,7 +34,7 @@ export const planWipe = (zone: string, found: readonly Tagged[]): WipePlan => {
   return { count: found.length, shown: found.slice(0, SHOWN), hash };
 };
 
-/** @throws {ZonewrightError} `Conflict` for a zone that its manifest knows, or that names of the environment lead to */
+/** @throws {ZonewrightError} `Conflict` if the zone still has a manifest, or the environment's DNS records point at it */
 export function mustBeLost(
   zone: string,
   manifest: Pick<ZoneManifest, 'state'> | undefined,
@@ -44,7 +44,5 @@ export function mustBeLost(
   const promoted = leadsTo(zone, record);
   if (promoted !== undefined) throw refuse(promoted);
   if (manifest !== undefined && manifest.state !== 'destroyed')
-    throw refuse(
-      `its manifest is there, by which "zonewright zone destroy ${zone}" takes away what is its own`,
-    );
+    throw refuse(`it still has a manifest; use "zonewright zone destroy ${zone}" instead`);
 }

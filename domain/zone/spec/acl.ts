@@ -1,4 +1,4 @@
-/** What a zone's file says of the network ACL of its public subnets, through which all traffic with the world passes. */
+/** The `network.acl` section of the zone file. All internet traffic passes through the public subnets that it covers. */
 import { z } from 'zod';
 import { anyRange, wholeNumber } from './fields.ts';
 
@@ -6,28 +6,43 @@ const PORTS = 'the first and the last port, e.g. [22, 22]';
 
 const entry = z
   .strictObject({
-    action: z.enum(['allow', 'deny'], { error: '"allow" or "deny"' }),
-    cidr: anyRange,
-    protocol: z.enum(['all', 'tcp', 'udp'], { error: '"all", "tcp" or "udp"' }).default('all'),
+    action: z
+      .enum(['allow', 'deny'], { error: '"allow" or "deny"' })
+      .meta({ description: 'Whether to allow or deny matching traffic.' }),
+    cidr: anyRange.meta({ description: 'Source CIDR block for ingress, destination for egress.' }),
+    protocol: z
+      .enum(['all', 'tcp', 'udp'], { error: '"all", "tcp" or "udp"' })
+      .default('all')
+      .meta({ description: 'Protocol to match. Default: "all".' }),
     ports: z
       .array(wholeNumber(0, 65_535), { error: PORTS })
       .refine(([first = 0, last = -1, ...more]) => first <= last && more.length === 0, { error: PORTS })
-      .optional(),
+      .optional()
+      .meta({
+        description:
+          'First and last destination port, e.g. [22, 22]. Requires "tcp" or "udp". Default: all ports.',
+      }),
   })
   .refine(({ protocol, ports }) => protocol !== 'all' || ports === undefined, {
-    error: '"tcp" or "udp", which have ports',
+    error: '"tcp" or "udp" when "ports" is set',
     path: ['protocol'],
   });
 
-/** An account may have 20 each way, and three are the zone's own. */
+/** AWS allows 20 rules per direction by default, and zonewright adds three. */
 const entries = z.array(entry).max(17).default([]);
 
-export const aclSchema = z.strictObject({ ingress: entries, egress: entries }).optional().meta({
-  description:
-    'Network ACL of the public subnets. The first entry that matches counts, for answers as well; the zone itself and what none matches may pass.',
-});
+export const aclSchema = z
+  .strictObject({
+    ingress: entries.meta({ description: 'Inbound rules, at most 17. Default: none.' }),
+    egress: entries.meta({ description: 'Outbound rules, at most 17. Default: none.' }),
+  })
+  .optional()
+  .meta({
+    description:
+      'Network ACL of the public subnets. The first matching rule applies, also to response traffic. Traffic within the zone and traffic that matches no rule is allowed. Default: no restrictions.',
+  });
 
-/** @param own ranges of the zone, which no entry can cut off */
+/** @param own the zone's own CIDR blocks, which are always allowed */
 export function aclEntries(
   given: z.output<typeof entries>,
   own: readonly string[],

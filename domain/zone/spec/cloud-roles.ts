@@ -1,6 +1,6 @@
 /**
- * What controllers in the cluster may do in AWS, by the role of its workers. They delete what they have made and tagged so, and
- * nothing that the zone is made of.
+ * IAM permissions that in-cluster controllers get through the worker nodes' role. Controllers can delete only resources
+ * that they created and tagged, never the zone's own.
  */
 import { partitionOf } from '../../aws/partitions.ts';
 import { volumeKeys } from '../../aws/volume-keys.ts';
@@ -15,13 +15,16 @@ interface Statement {
 export const CLOUD_ROLES = ['cloud-controller', 'ebs-csi'] as const;
 export type CloudRole = (typeof CLOUD_ROLES)[number];
 
-/** `owned` on what controllers make, `shared` on what they only use. */
+/** Its value is `owned` on resources that controllers create, and `shared` on those that they only use. */
 export const clusterTag = (domain: string): string => `kubernetes.io/cluster/${domain}`;
 
 const ec2 = (...actions: string[]) => actions.map((action) => `ec2:${action}`);
 const elb = (...actions: string[]) => actions.map((action) => `elasticloadbalancing:${action}`);
 
-/** Actions by what they need: nothing, the tag in the request, `owned` or any value of it on what they touch. */
+/**
+ * Actions by IAM condition. `reads`: none. `makes`: the request sets the cluster tag. `owns`: the resource is tagged
+ * `owned`. `uses`: the resource is tagged `owned` or `shared`.
+ */
 const ACTIONS: Readonly<Record<CloudRole, Record<'reads' | 'makes' | 'owns' | 'uses', string[]>>> = {
   // Network load balancers only: https://cloud-provider-aws.sigs.k8s.io/prerequisites/#iam-policies
   'cloud-controller': {
@@ -56,14 +59,17 @@ const ACTIONS: Readonly<Record<CloudRole, Record<'reads' | 'makes' | 'owns' | 'u
   },
 };
 
-/** @param domain of the zone; absent for the boundary of all zones, which keeps them from deleting what zonewright has made */
+/**
+ * @param domain the zone's domain. Omit it for the permissions boundary that all zones share, which only prevents
+ *   controllers from deleting resources that zonewright created.
+ */
 export function cloudStatements(
   roles: readonly CloudRole[],
   { region, accountId }: { readonly region: string; readonly accountId: string },
   domain?: string,
 ): Statement[] {
   if (roles.length === 0) return [];
-  const of = (need: keyof (typeof ACTIONS)[CloudRole]) => [
+  const actionsFor = (need: keyof (typeof ACTIONS)[CloudRole]) => [
     ...new Set(roles.flatMap((role) => ACTIONS[role][need])),
   ];
   const Resource = ['ec2', 'elasticloadbalancing'].map(
@@ -75,17 +81,17 @@ export function cloudStatements(
     Resource,
     ...(Condition && { Condition }),
   });
-  const bears = (key: string, ...values: string[]) =>
+  const hasClusterTag = (key: string, ...values: string[]) =>
     domain === undefined ? undefined : { StringEquals: { [`aws:${key}/${clusterTag(domain)}`]: values } };
   return [
-    { Effect: 'Allow', Action: of('reads'), Resource: ['*'] },
-    allow(of('makes'), bears('RequestTag', 'owned')),
+    { Effect: 'Allow', Action: actionsFor('reads'), Resource: ['*'] },
+    allow(actionsFor('makes'), hasClusterTag('RequestTag', 'owned')),
     allow(
-      of('owns'),
-      bears('ResourceTag', 'owned') ?? { Null: { 'aws:ResourceTag/zonewright:operation': ['true'] } },
+      actionsFor('owns'),
+      hasClusterTag('ResourceTag', 'owned') ?? { Null: { 'aws:ResourceTag/zonewright:operation': ['true'] } },
     ),
-    allow(of('uses'), bears('ResourceTag', 'owned', 'shared')),
-    // Never of what is there: whatever they could tag would be theirs.
+    allow(actionsFor('uses'), hasClusterTag('ResourceTag', 'owned', 'shared')),
+    // Allow tagging only at creation. Otherwise a controller could take over any resource by tagging it.
     allow(ec2('CreateTags'), { Null: { 'ec2:CreateAction': ['false'] } }),
     allow(elb('AddTags'), { Null: { 'elasticloadbalancing:CreateAction': ['false'] } }),
     ...(roles.includes('cloud-controller') ? [serviceLinkedRole(region, accountId)] : []),

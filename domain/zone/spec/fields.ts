@@ -1,8 +1,8 @@
+/** Reusable field schemas of the zone file. Each has an error message that states what is expected. */
 import { z } from 'zod';
 import { contains, formatCidr, parseCidr, type Cidr } from '../../network/cidr.ts';
 import { isSupportedKubernetes, SUPPORTED_KUBERNETES } from './versions.ts';
 
-/** Fields of a zone's specification whose rules are worth a name. Each says in its own words what it expects. */
 export const text = (pattern: RegExp, expected: string) =>
   z.string({ error: expected }).regex(pattern, expected);
 
@@ -11,7 +11,7 @@ export const wholeNumber = (from: number, to: number) => {
   return z.number({ error }).int({ error }).min(from, { error }).max(to, { error });
 };
 
-/** What the schema knows and does not do yet: leaving it out or switching it off is fine. */
+/** A key for a feature that is not supported yet. It may only be omitted or `false`. */
 export const notYet = (what: string) =>
   z
     .unknown()
@@ -21,7 +21,7 @@ export const notYet = (what: string) =>
     .optional()
     .meta({ description: `Not supported yet: ${what.replace(/ (is|are)$/, '')}.` });
 
-/** Two vote no better than one: without either of them nothing is decided. */
+/** Only odd counts: two etcd members tolerate no more failures than one. */
 const DIRECTORS = [1, 3, 5];
 export const directorCount = z
   .number({ error: '1, 3 or 5' })
@@ -30,11 +30,12 @@ export const directorCount = z
   .meta({
     enum: DIRECTORS,
     description:
-      'Spread over the availability zones; the zone outlives the loss of one of three, or two of five.',
+      'Number of directors, spread over the availability zones. Three tolerate one failure, and five tolerate two. Default: 1.',
   });
 
 export const monitoring = z.boolean().optional().meta({
-  description: 'Prometheus with Alertmanager on the border, and an exporter on every machine; default: none.',
+  description:
+    'Run Prometheus and Alertmanager on the border, and a metrics exporter on every machine. Default: false.',
 });
 
 export const router = z
@@ -42,7 +43,7 @@ export const router = z
   .optional()
   .meta({
     description:
-      'Where routers run: on borders, or on every worker as well, for what runs in the zone; default: border.',
+      'Where routers (HAProxy) run. "every-node" adds one to each worker node, for traffic inside the zone. Default: "border".',
   });
 
 // RFC 1123; at most 48 characters, since IAM gives role names 64 and ours are `zoneNN.<domain>-<role>`.
@@ -62,9 +63,9 @@ const RESERVED = /^([a-z0-9.-]+\.)?(kubernetes\.io|k8s\.io|zonewright\.dev)\//;
 
 const reserved = 'outside kubernetes.io, k8s.io and zonewright.dev, which are set by zonewright';
 
-/** @param except keys that people may set all the same */
+/** @param except matches reserved keys that users may set anyway */
 export const labelKey = (except: (key: string) => boolean = () => false, but = '') =>
-  text(LABEL_KEY, 'one of a Kubernetes label, e.g. "example.com/team"').refine(
+  text(LABEL_KEY, 'a Kubernetes label key, e.g. "example.com/team"').refine(
     (key) => !RESERVED.test(key) || except(key),
     { error: reserved + but },
   );
@@ -74,7 +75,7 @@ export const labelValue = text(
 );
 export const labels = z.record(labelKey(), labelValue).default({});
 
-/** A name that `scheduling_group` of services may say; it is the end of a label's key. */
+/** A name for a service's `scheduling_group`. It becomes the last part of a label key. */
 export const groupName = text(
   /^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$/,
   'the name of a group of workers, e.g. "frontends"',
@@ -82,7 +83,7 @@ export const groupName = text(
 
 const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'].map(parseCidr);
 
-/** A range of private addresses that begins where its prefix says, between `shortest` and `longest` bits. */
+/** A private CIDR block with a prefix length from `shortest` to `longest`. */
 export const privateRange = (shortest: number, longest: number, example: string) =>
   range(`an IPv4 range from /${shortest} to /${longest}, e.g. "${example}"`, (cidr, expected) => {
     if (cidr.prefix < shortest || cidr.prefix > longest) return expected;
@@ -90,41 +91,42 @@ export const privateRange = (shortest: number, longest: number, example: string)
     return `a range of private addresses: within ${PRIVATE.map(formatCidr).join(', ')}`;
   });
 
-/** A range that rules let in. */
+/** Any IPv4 CIDR block. */
 export const anyRange = range('an IPv4 range, e.g. "192.0.2.0/24"', () => undefined);
 
-/** @param problem what is expected instead of a range that can be read but not used */
+/** @param problem returns what was expected if a well-formed CIDR block is not acceptable */
 function range(expected: string, problem: (cidr: Cidr, expected: string) => string | undefined) {
   return z.string({ error: expected }).superRefine((value, context) => {
-    const message = unreadable(value, expected) ?? problem(parseCidr(value), expected);
+    const message = parseProblem(value, expected) ?? problem(parseCidr(value), expected);
     if (message !== undefined) context.addIssue({ code: 'custom', message });
   });
 }
 
-function unreadable(value: string, expected: string): string | undefined {
+function parseProblem(value: string, expected: string): string | undefined {
   try {
     parseCidr(value);
     return undefined;
   } catch (error) {
-    // The usual slip: an address of the range in place of its first one.
+    // A common mistake: a host address instead of the network address.
     const begins = /begins at "(.+)"/.exec(error instanceof Error ? error.message : '')?.[1];
-    return begins === undefined ? expected : `"${begins}", where a range of that size begins`;
+    return begins === undefined ? expected : `"${begins}", the network address of that range`;
   }
 }
 
-/** An HTTP proxy. It has no credentials: files that name it are kept in the zone store. */
+/** An HTTP proxy. Credentials are not allowed, because files that contain it are saved in the zone store. */
 export const proxy = z.strictObject({
   url: text(
     /^https?:\/\/[\w.-]+(:\d+)?\/?$/,
     'a URL without user and password, e.g. "http://proxy.example.com:3128"',
-  ),
+  ).meta({ description: 'Proxy URL without user or password, e.g. "http://proxy.example.com:3128".' }),
   except: z
     .array(text(/^[\w./-]+$/, 'a domain or a range'))
     .max(50)
-    .default([]),
+    .default([])
+    .meta({ description: 'Domains and CIDR blocks that bypass the proxy. Default: none.' }),
 });
 
-/** Only the form of a Kubernetes version. Whether it is supported is checked for new zones and images alone. */
+/** Checks only the format. Whether a version is supported is checked only for new zones and images. */
 export const kubernetesVersion = z
   .string({ error: 'a version, e.g. "1.36.3"' })
   .regex(/^\d+\.\d+\.(0|[1-9]\d*)$/, { error: 'a version in three parts without "v", e.g. "1.36.3"' });

@@ -1,7 +1,7 @@
 /** Paths of a worker node that a zone can open to containers. */
 import { z } from 'zod';
 
-/** No container may mount these, or a folder above them: they hold a machine's keys and state. */
+/** Containers must not mount these or their parent directories, which hold the machine's keys and state. */
 const CLOSED = [
   '/dev',
   '/etc',
@@ -22,7 +22,7 @@ export const isWithin = (path: string, folders: readonly string[]): boolean =>
 export const isPath = (path: string): boolean =>
   /^(\/[^/\0]+)+$/.test(path) && path.split('/').every((part) => part !== '..' && part !== '.');
 
-/** A path that some zone could allow. `services/host-volumes.ts` checks that the zone in question does. */
+/** A path that a zone file may list in `hostVolumes`. Whether a zone lists it is checked when a service is planned. */
 export const hostPath = z
   .string()
   .refine(isPath, { error: 'an absolute path without "..", e.g. "/srv/data"' })

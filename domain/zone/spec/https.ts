@@ -3,36 +3,39 @@ import { domainName, text, wholeNumber } from './fields.ts';
 
 export const LETS_ENCRYPT = 'https://acme-v02.api.letsencrypt.org/directory';
 
-/** `https` of a zone's file. */
+/** The `https` section of the zone file. */
 export const httpsSchema = z
   .strictObject({
     contact: text(/^[^\s@/]+@[^\s@/]+$/, 'an e-mail address, e.g. "ops@example.com"').meta({
-      description: 'Whom the certificate authority writes to.',
+      description: 'Contact e-mail address for the ACME account.',
     }),
     domain: domainName.optional().meta({
       description:
-        "Domain of users: services are <name>.<domain>. The zone's own without it; of another the names are yours to lead to the borders.",
+        'Public domain of the services, which are served as <name>.<domain>. For a domain other than the zone’s, you must point its DNS records at the borders. Default: the zone’s domain.',
     }),
     directory: z
       .url({ protocol: /^https$/, error: 'an https URL of an ACME directory' })
       .default(LETS_ENCRYPT)
-      .meta({ description: "The authority's ACME directory; Let's Encrypt without it." }),
+      .meta({ description: 'ACME directory URL of the certificate authority. Default: Let’s Encrypt.' }),
     authority: text(/^-----BEGIN CERTIFICATE-----\n/, 'a certificate, PEM, after "|"')
       .optional()
-      .meta({ description: 'By which a private authority’s own HTTPS is verified, PEM.' }),
-    challenge: z.literal('dns', { error: '"dns", or nothing' }).optional().meta({
+      .meta({
+        description:
+          'CA certificate (PEM) for verifying the HTTPS endpoint of a private ACME server. Default: the public CAs.',
+      }),
+    challenge: z.literal('dns', { error: '"dns", or omit it for HTTP challenges' }).optional().meta({
       description:
-        'The authority is shown in Route 53 whose the domain is, and gives one certificate for all names in it; without this it asks routers, for each name.',
+        'Set to "dns" to use DNS-01 challenges in Route 53 and get one wildcard certificate. Default: HTTP-01 challenges, answered by the routers for each name.',
     }),
     hstsSeconds: wholeNumber(0, 63_072_000).default(2_592_000).meta({
       description:
-        'How long browsers remember to come by HTTPS only (Strict-Transport-Security); 0 tells them nothing.',
+        'max-age of the Strict-Transport-Security header, in seconds. 0 omits the header. Default: 2592000 (30 days).',
     }),
   })
   .optional()
   .meta({
-    description: 'Serves public names by HTTPS, with certificates by ACME; by HTTP only without it.',
+    description: 'Serves public names over HTTPS, with ACME certificates. Default: HTTP only.',
   });
 
-/** Where borders keep keys and certificates of public names in the zone store, and the key of the account that orders them. */
+/** The zone store folder where borders keep public certificates, their keys, and the ACME account key. */
 export const httpsFolder = (zone: string, storePrefix = ''): string => `${storePrefix}zones/${zone}/https/`;

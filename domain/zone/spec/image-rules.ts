@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/** Which images a zone runs; all without any rule. */
+/** The `containerImages` section of the zone file. */
 export const imageRules = z
   .strictObject({
     from: z
@@ -11,11 +11,14 @@ export const imageRules = z
       )
       .min(1)
       .optional()
-      .meta({ description: 'Images of services begin with one of these.' }),
+      .meta({
+        description: 'Allowed image name prefixes, e.g. "registry.example.com/". Default: any registry.',
+      }),
     digests: z
       .boolean()
       .default(false)
-      .meta({ description: 'True: images of services are named by their digests, which nobody can change.' }),
+      .meta({ description: 'Require images to be pinned by digest. Default: false.' }),
   })
-  .prefault({});
+  .prefault({})
+  .meta({ description: 'Restricts the container images that services may use. Default: no restrictions.' });
 export type ImageRules = z.output<typeof imageRules>;

@@ -1,96 +1,125 @@
+/** The sections of the zone file that describe machines. */
 import { z } from 'zod';
 import { dataVolume, etcdVolume, rootVolume } from '../../volume.ts';
 import { slotsOf } from '../layout/addresses.ts';
 import { anyRange, directorCount, groupName, instanceType, labels, notYet, wholeNumber } from './fields.ts';
+import { instanceOptionFields } from './instance-options.ts';
 
 const hardware = {
-  instanceType,
+  instanceType: instanceType.meta({ description: 'EC2 instance type, e.g. "m6i.large".' }),
   rootVolume: rootVolume.optional(),
-  tenancy: z.literal('dedicated', { error: '"dedicated", or nothing for shared hardware' }).optional(),
-  ephemeral: z.literal(true, { error: 'true or false' }).optional().meta({
-    description:
-      'The NVMe disks that come with its type are /srv/scratch/0, /srv/scratch/1 …; empty after each stop.',
-  }),
+  ...instanceOptionFields,
   spot: notYet('spot instances are'),
 };
 
-/** Each has a route in every table: https://docs.aws.amazon.com/vpc/latest/userguide/amazon-vpc-limits.html */
-const MOST_WORKERS = 990;
+/** Each needs a route in every route table: https://docs.aws.amazon.com/vpc/latest/userguide/amazon-vpc-limits.html */
+const MAX_WORKERS = 990;
 
-/** What a zone's file says of its machines, by role. */
-export const border = z.strictObject({
-  ...hardware,
-  count: wholeNumber(1, slotsOf('border'))
-    .default(1)
-    .meta({ description: 'Spread over the availability zones; each has a reserved address.' }),
-  /** TCP ports open to everybody. */
-  publicPorts: z.array(wholeNumber(1, 65_535)).max(20).default([80, 443]),
-  loadBalancer: z.literal(true, { error: 'true or false' }).optional().meta({
-    description:
-      'Public names lead to a network load balancer, which passes a dead border by within seconds.',
-  }),
-  /** Who may reach ssh; nobody by default. */
-  sshFrom: z.array(anyRange).max(20).default([]),
-});
+export const border = z
+  .strictObject({
+    ...hardware,
+    count: wholeNumber(1, slotsOf('border'))
+      .default(1)
+      .meta({
+        description:
+          'Number of borders. They are spread over the availability zones, and each has an Elastic IP. Default: 1.',
+      }),
+    /** TCP ports that are open to the internet. */
+    publicPorts: z
+      .array(wholeNumber(1, 65_535))
+      .max(20)
+      .default([80, 443])
+      .meta({ description: 'TCP ports that are open to the internet. Default: [80, 443].' }),
+    loadBalancer: z.literal(true, { error: 'true or false' }).optional().meta({
+      description:
+        'Put a Network Load Balancer in front of the borders. It stops sending traffic to a failed border within seconds. Default: false.',
+    }),
+    /** CIDR blocks that may connect by SSH. */
+    sshFrom: z
+      .array(anyRange)
+      .max(20)
+      .default([])
+      .meta({ description: 'CIDR blocks that may connect by SSH. Default: none, so SSH is closed.' }),
+  })
+  .meta({
+    description: 'Edge nodes. They route public traffic to services and run the Temporal worker of the zone.',
+  });
 
-export const director = z.strictObject({
-  ...hardware,
-  etcdVolume: etcdVolume.optional(),
-  count: directorCount,
-});
+export const director = z
+  .strictObject({
+    ...hardware,
+    etcdVolume: etcdVolume.optional(),
+    count: directorCount,
+  })
+  .meta({ description: 'Control-plane nodes. They run etcd and the Kubernetes API server.' });
 
 export const api = z
   .strictObject({
     by: z.enum(['load-balancer', 'dns'], { error: '"load-balancer" or "dns"' }).meta({
       description:
-        'A network load balancer in the internet; or the private addresses of the directors, for networks that are connected.',
+        '"load-balancer" uses an internet-facing Network Load Balancer. "dns" publishes the private addresses of the directors, for networks that are connected to the VPC.',
     }),
     from: z
-      .array(anyRange, { error: 'a list of ranges that may reach it, e.g. [192.0.2.0/24]' })
+      .array(anyRange, { error: 'a list of CIDR blocks that may reach the API server, e.g. [192.0.2.0/24]' })
       .min(1)
-      .max(20),
+      .max(20)
+      .meta({ description: 'CIDR blocks that may reach the API server.' }),
   })
   .optional()
   .meta({
     description:
-      'The API server at https://director.<domain>:6443; without it people reach it by "zone tunnel" only.',
+      'Exposes the API server at https://director.<zone domain>:6443. Default: it is reachable only through "zonewright zone tunnel".',
   });
 
 const pool = z.strictObject({
   ...hardware,
   dataVolume: dataVolume.optional(),
-  count: wholeNumber(1, MOST_WORKERS),
+  count: wholeNumber(1, MAX_WORKERS).meta({ description: 'Number of worker nodes in the pool.' }),
   pods: z.boolean().optional().meta({
     description:
-      'false: machines that are named, watched and replaced, and are given no services and no pods: for databases.',
+      'Set to false for machines that run no services or pods, such as database servers. They still get DNS names, health checks and replacement. Default: true.',
   }),
-  labels,
+  labels: labels.meta({ description: 'Kubernetes labels for the nodes of the pool. Default: none.' }),
   groups: z
-    .array(groupName.refine((name) => name !== 'all', { error: 'another name: "all" is every worker' }))
+    .array(
+      groupName.refine((name) => name !== 'all', {
+        error: 'another name: "all" is reserved and means every worker',
+      }),
+    )
     .max(20)
     .default([])
-    .meta({ description: 'Groups that these workers are in: what "scheduling_group" of services names.' }),
+    .meta({
+      description:
+        'Scheduling groups of these nodes. A service selects one with "scheduling_group". Default: none.',
+    }),
 });
 
 export const workers = z
   .array(pool, { error: 'a list of pools of workers' })
   .min(1, { error: 'at least one pool' })
   .refine((pools) => pools.length === 0 || pools.some(({ pods }) => pods !== false), {
-    error: 'at least one pool that carries pods',
-  });
+    error: 'at least one pool that runs pods',
+  })
+  .meta({ description: 'Pools of worker nodes. At least one pool must run pods.' });
 
 export const selfReplace = z
   .strictObject({
-    afterSeconds: wholeNumber(1, 86_400).default(300).meta({ description: 'How long it must have been so.' }),
-    most: wholeNumber(1, 100).default(3).meta({ description: 'Within a day; more need a person.' }),
+    afterSeconds: wholeNumber(1, 86_400)
+      .default(300)
+      .meta({
+        description: 'How long a machine must be down before it is replaced, in seconds. Default: 300.',
+      }),
+    most: wholeNumber(1, 100)
+      .default(3)
+      .meta({ description: 'Maximum number of automatic replacements in 24 hours. Default: 3.' }),
   })
   .optional()
   .meta({
     description:
-      'Machines that are off or silent are replaced without asking: who approves the zone approves that.',
+      'Replaces stopped or unresponsive machines automatically. Approving the zone also approves these replacements. Default: off.',
   });
 
 export const selfReplaceText = (rules: z.output<typeof selfReplace>): string =>
   rules === undefined
-    ? 'no machine is replaced without asking'
-    : `a machine that is off or silent for ${rules.afterSeconds} s is replaced without asking, at most ${rules.most} a day`;
+    ? 'machines are not replaced automatically'
+    : `a machine that is stopped or unresponsive for ${rules.afterSeconds} s is replaced automatically, at most ${rules.most} a day`;

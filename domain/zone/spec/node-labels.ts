@@ -1,9 +1,9 @@
 /**
- * Labels of nodes that decide what runs there. Below this domain a kubelet cannot write, so that no machine gives itself
- * work: https://kubernetes.io/docs/reference/access-authn-authz/admission-controllers/#noderestriction
+ * Prefix of the node labels that control scheduling. A kubelet cannot set them, so a node cannot attract workloads to
+ * itself: https://kubernetes.io/docs/reference/access-authn-authz/admission-controllers/#noderestriction
  */
 const RESTRICTED = 'node-restriction.kubernetes.io/';
-/** What follows it in a key is the name of a group. */
+/** Label key prefix, followed by the name of a scheduling group. */
 export const GROUP = `group.${RESTRICTED}`;
 const SERVICE = `service.${RESTRICTED}`;
 
@@ -12,15 +12,15 @@ type Labels = Readonly<Record<string, string>>;
 const namesBelow = (prefix: string, labels: Labels): string[] =>
   Object.keys(labels).flatMap((key) => (key.startsWith(prefix) ? [key.slice(prefix.length)] : []));
 
-/** One for each group that a node is in. */
+/** One label for each scheduling group of a node. */
 export const groupLabels = (groups: readonly string[]): Labels =>
   Object.fromEntries(groups.map((group) => [`${GROUP}${group}`, 'true']));
 export const groupsIn = (labels: Labels): string[] => namesBelow(GROUP, labels);
 
-/** Nodes that a service is placed on bear it; its value is the group that they were chosen from. */
+/** Label key of the nodes that a service is placed on. Its value is the group that they were chosen from. */
 export const placedLabel = (service: string): string => `${SERVICE}${service}`;
 export const servicesIn = (labels: Labels): string[] => namesBelow(SERVICE, labels);
 
-/** Label and taint of a node of a pool with `pods: false`. Only what tolerates everything runs there, such as its server of names. */
+/** Label and taint of nodes in a pool with `pods: false`. Only pods that tolerate all taints, like CoreDNS, run there. */
 export const NO_PODS = 'zonewright.dev/no-pods';
 export const carriesPods = (labels: Labels = {}): boolean => !(NO_PODS in labels);

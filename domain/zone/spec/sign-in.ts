@@ -2,35 +2,37 @@ import { z } from 'zod';
 import { domainName, text } from './fields.ts';
 
 const ISSUER = /^https:\/\/[A-Za-z0-9.-]+(:\d{1,5})?(\/[\w./~-]*)?$/;
-const EVERYBODY = '*';
+const ANY_DOMAIN = '*';
 
-/** `signIn` of a zone's file. */
+/** The `signIn` section of the zone file. */
 export const signInSchema = z
   .strictObject({
     issuer: text(ISSUER, 'the URL of an OpenID provider, e.g. "https://id.example.com/realms/staff"').meta({
-      description: 'OpenID provider that says who somebody is.',
+      description: 'Issuer URL of the OpenID Connect provider.',
     }),
     clientId: text(/^[\x21-\x7e]{1,256}$/, 'the id that the provider gave to the client of the zone').meta({
       description:
-        'By which the provider knows the zone. The secret beside it: "zonewright secret set <zone>-sign-in".',
+        'OAuth client id of the zone. Set the client secret with "zonewright secret set <zone>-sign-in".',
     }),
     emailDomains: z
-      .array(z.union([z.literal(EVERYBODY), domainName], { error: 'a domain, e.g. "example.com", or "*"' }))
-      .min(1, { error: 'at least one domain; "*" for everybody whom the provider knows' })
+      .array(z.union([z.literal(ANY_DOMAIN), domainName], { error: 'a domain, e.g. "example.com", or "*"' }))
+      .min(1, { error: 'at least one domain, or "*" for every user of the provider' })
       .meta({
-        description:
-          'Whose addresses end with one of these may come in; "*" is everybody whom the provider knows.',
+        description: 'E-mail domains of the users who may sign in. "*" allows every user of the provider.',
       }),
     authority: text(/^-----BEGIN CERTIFICATE-----\n/, 'a certificate, PEM, after "|"')
       .optional()
-      .meta({ description: 'By which a private provider’s own HTTPS is verified, PEM.' }),
+      .meta({
+        description:
+          'CA certificate (PEM) for verifying the HTTPS endpoint of a private provider. Default: the public CAs.',
+      }),
   })
   .optional()
   .meta({
-    description: 'By whom people are known, for services with "enable_sso_proxy"; nobody without it.',
+    description: 'Single sign-on for services with "enable_sso_proxy". Requires "https". Default: off.',
   });
 
-/** The secret of the zone's client, as people set it. */
+/** Name of the secret that holds the zone's OAuth client secret. */
 export const signInSecret = (zone: string): string => `${zone}-sign-in`;
-/** By which clients of services may be registered there, where the provider wants that. */
+/** Name of the secret that holds the token for registering services' clients, if the provider requires one. */
 export const registrationSecret = (zone: string): string => `${zone}-registration`;

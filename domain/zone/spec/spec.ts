@@ -26,87 +26,133 @@ import { signInSchema } from './sign-in.ts';
 import { tagsSchema } from './tags.ts';
 import { zoneName, zoneNumber } from './zone-names.ts';
 
-/** As the rules of the zone's Prometheus have it. */
+/** The severities that the zone's Prometheus rules use. */
 const severity = z.enum(['page', 'ticket'], { error: '"page" or "ticket"' });
 
-/** `alerts` of a zone's file. */
+/** The `alerts` section of the zone file. */
 const alertsSchema = z
   .array(
     z.strictObject({
       webhook: z.url({ protocol: /^https?$/, error: 'an http or https URL' }).meta({
         description:
-          'Where Alertmanager sends what fires and what is over. Everybody who may see the machines of the zone can read it.',
+          'URL to which Alertmanager posts firing and resolved alerts. It is visible to anyone who can read the user data of the zone’s instances.',
       }),
-      severity: severity.optional().meta({ description: 'Only alerts of this one; all without it.' }),
+      severity: severity
+        .optional()
+        .meta({ description: 'Send only alerts of this severity. Default: all alerts.' }),
     }),
     { error: 'a list of receivers, e.g. "- { webhook: https://alerts.example.com/ }"' },
   )
   .max(20)
   .optional()
-  .meta({ description: 'Who is told of the alerts of a zone with "monitoring"; nobody without it.' });
+  .meta({ description: 'Alertmanager receivers. Requires "monitoring". Default: none.' });
 
-const environment = z.strictObject({
-  /** As people call it; what tells environments apart is their domain. */
-  name: text(/^[a-z][a-z0-9-]{0,30}$/, 'lower-case letters, digits and dashes, at most 31, e.g. "prod"'),
-  domain: domainName,
-  index: wholeNumber(0, ENVIRONMENTS - 1).meta({ description: 'Decides the /19 of the environment.' }),
-});
+const environment = z
+  .strictObject({
+    /** A display name. Environments are identified by their domain. */
+    name: text(
+      /^[a-z][a-z0-9-]{0,30}$/,
+      'lower-case letters, digits and dashes, at most 31, e.g. "prod"',
+    ).meta({ description: 'Display name, e.g. "prod".' }),
+    domain: domainName.meta({
+      description:
+        'DNS domain that identifies the environment. Each zone is a subdomain, e.g. zone03.prod.example.com.',
+    }),
+    index: wholeNumber(0, ENVIRONMENTS - 1).meta({
+      description: 'Selects the /19 of the environment within 172.16.0.0/12.',
+    }),
+  })
+  .meta({ description: 'The environment that the zone belongs to: a group of zones under one DNS domain.' });
 
 const image = z
   .strictObject({
-    id: text(/^ami-[0-9a-f]{8,17}$/, 'the id of an AMI, e.g. "ami-0123456789abcdef0"').optional(),
-    recipe: text(/\S/, '"builtin:zone", or the path of a recipe folder relative to this file').optional(),
-    digest: text(/^[0-9a-f]{64}$/, 'the digest of a recipe: 64 lower-case hexadecimal digits').optional(),
+    id: text(/^ami-[0-9a-f]{8,17}$/, 'the id of an AMI, e.g. "ami-0123456789abcdef0"')
+      .optional()
+      .meta({ description: 'Id of an existing AMI.' }),
+    recipe: text(/\S/, '"builtin:zone", or the path of a recipe folder relative to this file')
+      .optional()
+      .meta({
+        description:
+          '"builtin:zone", or the path of a recipe folder relative to this file. The image is baked if no verified one exists.',
+      }),
+    digest: text(/^[0-9a-f]{64}$/, 'the digest of a recipe: 64 lower-case hexadecimal digits')
+      .optional()
+      .meta({ description: 'Digest of a recipe whose image has already been baked.' }),
   })
   .refine((given) => Object.values(given).filter((value) => value !== undefined).length === 1, {
     error: 'exactly one of id, recipe, digest',
   })
   .meta({
-    description:
-      'An image by id, by its recipe ("builtin:zone" or a folder), or by the digest of its recipe.',
+    description: 'The AMI that all machines boot from. Set exactly one of "id", "recipe" and "digest".',
   });
 
-const kubernetes = z.strictObject({
-  version: supportedKubernetesVersion,
-  podCidr: privateRange(8, 24, '10.64.0.0/16').meta({ description: 'Each worker has a /24 of it.' }),
-  serviceCidr: privateRange(12, 24, '10.96.0.0/16'),
-});
+const kubernetes = z
+  .strictObject({
+    version: supportedKubernetesVersion.meta({
+      description: 'Kubernetes version, e.g. "1.36.3". The image must have the same minor version.',
+    }),
+    podCidr: privateRange(8, 24, '10.64.0.0/16').meta({
+      description: 'Private CIDR block for pods, /8 to /24. Each worker node gets a /24 of it.',
+    }),
+    serviceCidr: privateRange(12, 24, '10.96.0.0/16').meta({
+      description: 'Private CIDR block for Kubernetes Services, /12 to /24.',
+    }),
+  })
+  .meta({ description: 'Kubernetes version and cluster address ranges.' });
 
 const NAT = ['single', 'per-availability-zone'] as const;
 
 const network = z
   .strictObject({
     nat: z
-      .string({ error: 'the name of a way out' })
+      .string({ error: '"single" or "per-availability-zone"' })
       .superRefine((value, context) => {
         if (NAT.some((known) => known === value)) return;
         const why = value === 'none' ? ': a zone without NAT gateways is not supported yet' : '';
         context.addIssue({ code: 'custom', message: `"single" or "per-availability-zone"${why}` });
       })
       .default('single')
-      .meta({ enum: [...NAT] }),
+      .meta({
+        enum: [...NAT],
+        description:
+          'One NAT gateway for the whole zone, or one in each availability zone. Default: "single".',
+      }),
     cidr: privateRange(20, 23, '10.20.0.0/20').optional().meta({
       description:
-        'Range of the VPC instead of the /23 that the indices give, which has room for 129 workers.',
+        'CIDR block of the VPC, /20 to /23. Default: a /23 derived from "environment.index" and "zone", which has room for 129 worker nodes.',
     }),
     acl: aclSchema,
     ipv6: notYet('IPv6 is'),
   })
-  .prefault({});
+  .prefault({})
+  .meta({ description: 'VPC settings.' });
 
 const dns = z
   .strictObject({
-    ttlSeconds: wholeNumber(1, 86_400).default(60),
-    /** `automatic` writes the NS records where the parent is in the account; `manual` never does, and waits. */
-    delegation: z.enum(['automatic', 'manual']).default('automatic'),
+    ttlSeconds: wholeNumber(1, 86_400)
+      .default(60)
+      .meta({ description: 'TTL of the zone’s DNS records, in seconds. Default: 60.' }),
+    /** Whether zonewright or the user writes the zone's NS records in the parent domain. */
+    delegation: z.enum(['automatic', 'manual']).default('automatic').meta({
+      description:
+        '"automatic" writes the zone’s NS records if the parent hosted zone is in the same account. "manual" waits for you to add them. Default: "automatic".',
+    }),
     privateZone: z.boolean().optional().meta({
       description:
-        'Names of machines stand in a private hosted zone, too: the resolver of the VPC knows them, without a border.',
+        'Also publish machine names in a Route 53 private hosted zone, so that the VPC resolver answers for them without a border. Default: false.',
     }),
     forwarding: z
       .strictObject({
-        allow: z.array(domainName).max(200).default([]),
-        deny: z.array(domainName).max(200).default([]),
+        allow: z
+          .array(domainName)
+          .max(200)
+          .default([])
+          .meta({ description: 'If not empty, only these domains can be resolved. Default: all domains.' }),
+        deny: z
+          .array(domainName)
+          .max(200)
+          .default([])
+          .meta({ description: 'Domains that cannot be resolved. Default: none.' }),
       })
       .refine(({ allow, deny }) => !deny.some((domain) => allow.includes(domain)), {
         error: 'no domain both in "allow" and in "deny"',
@@ -117,22 +163,28 @@ const dns = z
       .prefault({})
       .meta({
         description:
-          'Domains of the world that pods may ask for: all but those of "deny", or only those of "allow". Of two the longer counts.',
+          'Limits the external domains that pods can resolve. If a name matches both lists, the longer match wins. Default: no limits.',
       }),
   })
-  .prefault({});
+  .prefault({})
+  .meta({ description: 'DNS settings.' });
 
 const fields = z.strictObject({
   environment,
   zone: zoneNumber.meta({
-    description: 'Index of the zone: 3 is zone03. A file without it creates the first that is free.',
+    description: 'Zone number: 3 means zone03. Default when creating a zone: the lowest free number.',
   }),
-  region: text(REGION, 'an AWS region, e.g. "us-east-1"'),
+  region: text(REGION, 'an AWS region, e.g. "us-east-1"').meta({
+    description: 'AWS region, e.g. "us-east-1".',
+  }),
   availabilityZones: z
     .array(z.string({ error: 'the name of an availability zone' }), {
       error: 'a list of 3 availability zones',
     })
-    .length(AVAILABILITY_ZONES, { error: '3 availability zones' }),
+    .length(AVAILABILITY_ZONES, { error: '3 availability zones' })
+    .meta({
+      description: 'Three different availability zones of the region. Machines are spread over them.',
+    }),
   image,
   kubernetes,
   network,
@@ -148,23 +200,23 @@ const fields = z.strictObject({
   containerImages: imageRules,
   hostVolumes: z.array(hostPath).optional().meta({
     description:
-      'Further folders of worker nodes that services may mount, also with ":rw". A service that writes where root reads can take over the node.',
+      'Additional directories on worker nodes that services may mount, including with ":rw". A service that can write to files that root reads can take over the node. Default: none.',
   }),
   monitoring,
   router,
   alerts: alertsSchema,
   resources: resourcesSchema,
   tags: tagsSchema,
-  labels: labels.meta({ description: 'Labels of every node of the zone.' }),
+  labels: labels.meta({ description: 'Kubernetes labels for every worker node of the zone. Default: none.' }),
 });
 
 function checkAcrossFields(spec: z.output<typeof fields>, context: z.RefinementCtx): void {
-  for (const { path, message } of disagreements(spec, wrongKeys(context.issues))) {
+  for (const { path, message } of crossFieldErrors(spec, wrongKeys(context.issues))) {
     context.addIssue({ code: 'custom', path: [...path], message });
   }
 }
 
-/** What a person writes to describe a new zone; see `examples/zone.yaml`. Parsing what was parsed changes nothing. */
+/** The spec of a new zone; see `examples/zone.yaml`. Parsing is idempotent. */
 export const zoneSpecSchema = fields.superRefine(checkAcrossFields, EVEN_IF_WRONG);
 
 /** A zone that exists stays readable and can be updated after its version of Kubernetes is no longer supported. */
@@ -172,7 +224,7 @@ export const existingZoneSpecSchema = fields
   .extend({ kubernetes: kubernetes.extend({ version: kubernetesVersion }) })
   .superRefine(checkAcrossFields, EVEN_IF_WRONG);
 
-/** The same for editors: a file may leave out which zone it is until there is one. */
+/** The zone file as editors validate it. `zone` may be omitted until the zone has been created. */
 export const zoneFileSchema = fields.partial({ zone: true });
 
 export type ZoneSpec = z.output<typeof zoneSpecSchema>;
@@ -183,7 +235,7 @@ export { zoneName };
 export const zoneDomain = (spec: Pick<ZoneSpec, 'environment' | 'zone'>): string =>
   `${zoneName(spec.zone)}.${spec.environment.domain}`;
 
-/** The fields of a zone's specification that must agree with each other. */
+/** The fields that cross-field validation reads. */
 interface Fields {
   readonly environment: { readonly index: number };
   readonly zone: number;
@@ -206,7 +258,7 @@ export interface CrossFieldError {
   readonly message: string;
 }
 
-/** What must agree, and the fields that it is about. */
+/** Cross-field rules, each with the fields that it reads. */
 const RULES: readonly (readonly [
   needs: readonly (keyof Fields)[],
   find: (fields: Fields) => CrossFieldError[],
@@ -220,8 +272,8 @@ const RULES: readonly (readonly [
   [['monitoring', 'alerts'], alertsProblems],
 ];
 
-/** What is wrong between fields, as far as each is right by itself: `wrong` has the others. */
-const disagreements = (fields: Fields, wrong: ReadonlySet<PropertyKey>): CrossFieldError[] =>
+/** Runs the cross-field rules, except those that read a field in `wrong`, which is already known to be invalid. */
+const crossFieldErrors = (fields: Fields, wrong: ReadonlySet<PropertyKey>): CrossFieldError[] =>
   RULES.filter(([needs]) => !needs.some((field) => wrong.has(field))).flatMap(([, find]) => find(fields));
 
 function availabilityZoneProblems({ region, availabilityZones }: Fields): CrossFieldError[] {
@@ -230,7 +282,9 @@ function availabilityZoneProblems({ region, availabilityZones }: Fields): CrossF
     if (!new RegExp(`^${region}[a-z]$`).test(name)) {
       return [{ path, message: `an availability zone of ${region}: ${region}a, ${region}b, …` }];
     }
-    return availabilityZones.indexOf(name) === at ? [] : [{ path, message: 'three different ones' }];
+    return availabilityZones.indexOf(name) === at
+      ? []
+      : [{ path, message: 'three different availability zones' }];
   });
 }
 
@@ -261,20 +315,22 @@ function hostProblems({ environment, zone, network, kubernetes, hosts }: Fields)
     }));
 }
 
-/** An authority asks at port 80, and so does who does not know of HTTPS yet. */
+/** Port 80 is needed for ACME challenges and for clients that start with plain HTTP. */
 function httpsProblems({ border: { publicPorts }, https }: Fields): CrossFieldError[] {
   if (https === undefined || [80, 443].every((port) => publicPorts.includes(port))) return [];
-  return [{ path: ['border', 'publicPorts'], message: '80 and 443 among them, which "https" needs' }];
+  return [
+    { path: ['border', 'publicPorts'], message: 'a list that includes 80 and 443, which "https" needs' },
+  ];
 }
 
 function signInProblems({ https, signIn }: Fields): CrossFieldError[] {
   if (signIn === undefined || https !== undefined) return [];
-  return [{ path: ['signIn'], message: '"https" beside it: nobody signs in in clear' }];
+  return [{ path: ['signIn'], message: '"https" to be set too: sign-in does not work over plain HTTP' }];
 }
 
 function alertsProblems({ monitoring, alerts = [] }: Fields): CrossFieldError[] {
   if (alerts.length === 0 || monitoring) return [];
-  return [{ path: ['alerts'], message: '"monitoring: true" beside it: nothing else knows of alerts' }];
+  return [{ path: ['alerts'], message: '"monitoring: true" to be set too: alerts come from Prometheus' }];
 }
 
 function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): CrossFieldError[] {
@@ -285,10 +341,10 @@ function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): 
     return [
       {
         path: ['workers'],
-        message: `at most ${most} workers in all, not ${total}; "network.cidr" gives a zone more addresses`,
+        message: `at most ${most} workers in total, not ${total}; set "network.cidr" for more addresses`,
       },
     ];
   if (total <= room) return [];
-  const message = `room for a /24 of each of ${total} workers; this has ${room}`;
+  const message = `a range with a /24 for each of ${total} workers; this one has ${room}`;
   return [{ path: ['kubernetes', 'podCidr'], message }];
 }

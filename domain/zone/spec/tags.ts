@@ -1,19 +1,19 @@
-/** Tags that a zone's file gives to all that it is made of in AWS, beside those by which zonewright knows its own. */
+/** User-defined tags for a zone's AWS resources, in addition to zonewright's ownership tags. */
 import { z } from 'zod';
 import type { Kind } from '../../resources/index.ts';
 import { text } from './fields.ts';
 
 export type Tags = Readonly<Record<string, string>>;
 
-/** Of the fifty that a resource may have. */
-const MOST = 20;
+/** AWS allows 50 tags per resource, and zonewright needs some of them. */
+const MAX_TAGS = 20;
 
-// What every service takes: https://docs.aws.amazon.com/tag-editor/latest/userguide/tagging.html#tag-conventions
+// Characters that all AWS services accept: https://docs.aws.amazon.com/tag-editor/latest/userguide/tagging.html#tag-conventions
 const key = text(
   /^[\w .:/=+@-]{1,128}$/,
   'the key of a tag: at most 128 ASCII letters, digits, spaces and "_.:/=+@-"',
 ).refine((name) => !/^(aws:|zonewright:|kubernetes\.io\/|name$)/i.test(name), {
-  error: 'another key: "Name", "aws:", "zonewright:" and "kubernetes.io/" are taken',
+  error: 'another key: "Name", "aws:", "zonewright:" and "kubernetes.io/" are reserved',
 });
 
 export const tagsSchema = z
@@ -21,7 +21,7 @@ export const tagsSchema = z
     key,
     text(/^[\w .:/=+@-]{0,256}$/, 'a text of at most 256 ASCII letters, digits, spaces and "_.:/=+@-"'),
   )
-  .refine((tags) => Object.keys(tags).length <= MOST, { error: `at most ${MOST} tags` })
+  .refine((tags) => Object.keys(tags).length <= MAX_TAGS, { error: `at most ${MAX_TAGS} tags` })
   .refine(
     (tags) => new Set(Object.keys(tags).map((name) => name.toLowerCase())).size === Object.keys(tags).length,
     {
@@ -29,26 +29,33 @@ export const tagsSchema = z
     },
   )
   .optional()
-  .meta({ description: 'Tags of all that the zone is made of in AWS, e.g. for the bill.' });
+  .meta({
+    description: 'Tags for the zone’s AWS resources, e.g. for cost allocation. At most 20. Default: none.',
+  });
 
 export const TAGGED_KINDS: readonly Kind[] = [
-  ...([
-    'vpc',
-    'internet-gateway',
-    'subnet',
-    'network-acl',
-    'elastic-ip',
-    'nat-gateway',
-    'route-table',
-  ] as const),
-  ...(['s3-endpoint', 'security-group', 'network-interface', 'data-volume', 'instance'] as const),
-  ...(['role', 'instance-profile', 'hosted-zone', 'load-balancer'] as const),
+  'vpc',
+  'internet-gateway',
+  'subnet',
+  'network-acl',
+  'elastic-ip',
+  'nat-gateway',
+  'route-table',
+  's3-endpoint',
+  'security-group',
+  'network-interface',
+  'data-volume',
+  'instance',
+  'role',
+  'instance-profile',
+  'hosted-zone',
+  'load-balancer',
 ];
 
-/** What is to be set; `null` takes one away. */
+/** Tags or labels to set. `null` removes one. */
 export type Changes = Readonly<Record<string, string | null>>;
 
-/** From some tags or labels to others. */
+/** The changes that turn one set of tags or labels into another. */
 export const changesOf = (before: Tags = {}, after: Tags = {}): Changes =>
   Object.fromEntries(
     Object.keys({ ...before, ...after }).flatMap((name) =>

@@ -1,4 +1,4 @@
-/** The versions of Kubernetes that a new zone can have, and what runs beside them. */
+/** The Kubernetes versions that new zones support, and the versions of the other cluster components. */
 
 /** Any patch release of these minor versions. A zone that exists is never checked against this list. */
 const SUPPORTED_MINORS = ['1.33', '1.34', '1.35', '1.36'];
@@ -14,11 +14,11 @@ export const isSupportedKubernetes = (version: string): boolean =>
 /** The same for every supported version of Kubernetes. */
 export const COMPONENT_VERSIONS = { etcd: '3.7.3', containerd: '1.6.20' } as const;
 
-/** 36, of `1.36` and of `1.36.3`. */
+/** Returns 36 for `1.36` and `1.36.3`. */
 export const minorOf = (version: string): number => Number(version.split('.')[1]);
 
-/** What is expected instead of an image whose Kubernetes is not that of a zone's file; one that does not say it may be any. */
-export const otherKubernetes = (ofImage: string | undefined, ofFile: string): string | undefined =>
-  ofImage === undefined || minorOf(ofImage) === minorOf(ofFile)
+/** Returns what was expected if an image's Kubernetes minor version differs from the zone file's. Unknown versions pass. */
+export const otherKubernetes = (imageVersion: string | undefined, specVersion: string): string | undefined =>
+  imageVersion === undefined || minorOf(imageVersion) === minorOf(specVersion)
     ? undefined
-    : `an image of Kubernetes 1.${minorOf(ofFile)}, as "kubernetes.version" says: this one has ${ofImage}`;
+    : `an image with Kubernetes 1.${minorOf(specVersion)}, to match "kubernetes.version": this one has ${imageVersion}`;

@@ -18,5 +18,5 @@ function expectedName(given: unknown): string {
 /** A file may give the zone's name instead. */
 export const zoneNumber = wholeNumber(0, ZONES - 1).register(zoneNumbers, { isZoneNumber: true });
 
-/** For filters and rules, where any other text would never match. */
+/** Validates zone names in filters and rules, where a misspelled name would silently never match. */
 export const zoneNameSchema = z.enum(NAMES, { error: ({ input }) => expectedName(input) });

@@ -10,11 +10,11 @@ import type { ZoneManifest } from './manifest.ts';
 import { oldestPossibleBorders, type MachineRelease } from './releases.ts';
 
 export interface BorderNeeds {
-  /** Activities that it cannot do without, apart from those that borders of every release serve. */
+  /** Required activities, apart from those that borders of every release serve. */
   readonly activities?: readonly string[];
-  /** Activities that it tries, and goes on without. */
+  /** Activities that the operation tries, and skips if the border lacks them. */
   readonly optional?: readonly string[];
-  /** It changes the zone through the border, which must therefore check the operation's lease. */
+  /** The operation changes the zone through the border, so the border must check its lease. */
   readonly fenced?: true;
 }
 
@@ -25,8 +25,8 @@ const REMOVING = ['etcd.spares', 'services.look', 'services.routed'];
 const ROLLING = [...handlers('service-placement service-growth'), 'service.gate', 'service.reached'];
 
 /**
- * This is how a zone gets a newer border, so it must work with every old one. Only a watch uses `cluster.watch` here, after a border
- * has answered it, and `restored.*` run on a border that has been replaced already.
+ * Replacing a border is how a zone gets a newer one, so it must work with every old release. `cluster.watch` is used only
+ * by a watch that has already called it successfully, and `restored.*` run on the new border.
  */
 const REPLACING_BORDER: BorderNeeds = { optional: ['cluster.watch', 'restored.add', 'restored.forget'] };
 
@@ -38,7 +38,7 @@ export const BORDER_NEEDS: Readonly<Partial<Record<OperationType, BorderNeeds>>>
     activities: ['objects.apply', 'objects.ready'],
     optional: ['resources.apply', 'resources.ready'],
   },
-  // A zone can be destroyed whatever its border is, even a dead one. It releases only what `cluster.made` has found.
+  // A zone can be destroyed with any border, even a dead one. It releases only what `cluster.made` has found.
   DestroyZone: { optional: ['cluster.made', 'cluster.released'] },
   UpdateZone: { fenced: true, activities: [...REMOVING, ...handlers('node-labels'), 'node.labels'] },
   // Everything else happens in the new zone.

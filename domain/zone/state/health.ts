@@ -1,4 +1,4 @@
-/** The health of a zone in the order in which its parts need each other: the first that is wrong is where to look. */
+/** A zone's health, by layer in dependency order. The first unhealthy layer is the likely cause. */
 import { cutLines } from '../../text/truncate.ts';
 
 export type Layer =
@@ -6,13 +6,13 @@ export type Layer =
 
 export interface LayerHealth {
   readonly layer: Layer;
-  /** `unknown` where it can be asked only through one before it, which does not answer. */
+  /** `unknown` if the layer can be checked only through an earlier one, which is not responding. */
   readonly state: 'healthy' | 'unhealthy' | 'unknown';
-  /** A sentence each. */
+  /** One sentence per problem. */
   readonly problems: readonly string[];
 }
 
-/** Who may say that a machine does not answer; none of them has it from another. */
+/** The independent sources that can report a machine as unresponsive. */
 export const WITNESSES = ['EC2', 'Kubernetes', 'border', 'discovery'] as const;
 export type Witness = (typeof WITNESSES)[number];
 
@@ -22,42 +22,42 @@ export interface Director {
   readonly privateIp: string;
 }
 
-/** What a border finds of its zone by real requests. */
+/** The result of the health probes that a border runs. */
 export interface ClusterHealth {
   readonly layers: readonly LayerHealth[];
-  /** Instances that do not answer, by who says so. */
+  /** Ids of unresponsive instances, by the source that reports them. */
   readonly silent: Readonly<Partial<Record<Witness, readonly string[]>>>;
 }
 
-/** So much longer a look at a zone takes for each machine, at most. */
+/** Extra time that a health check may take per machine, in milliseconds. */
 export const MS_A_MACHINE = 40;
 
-/** Machines that are named as off or silent. Where there are more, none is replaced: the zone has another trouble. */
+/** Maximum number of down machines to list. If there are more, the cause is elsewhere and none is replaced. */
 export const MOST_OFF = 50;
 
-/** So many of them as show that they are too many. */
+/** Truncates a list to one more than the limit, so that callers can tell that it was exceeded. */
 export const named = <T>(machines: readonly T[]): T[] => machines.slice(0, MOST_OFF + 1);
 
-/** Of a layer, so that a zone of any size fits into a history. */
-const MOST = { lines: 5, characters: 200 };
+/** Limits on the problems of one layer, so that the health of any zone fits into a workflow history. */
+const PROBLEM_LIMITS = { lines: 5, characters: 200 };
 
-/** @param problems absent where it could not be asked */
+/** @param problems `undefined` if the layer could not be checked */
 export function layerOf(layer: Layer, problems: readonly string[] | undefined): LayerHealth {
   if (problems === undefined) return { layer, state: 'unknown', problems: [] };
   const state = problems.length === 0 ? 'healthy' : 'unhealthy';
-  return { layer, state, problems: cutLines(problems, MOST) };
+  return { layer, state, problems: cutLines(problems, PROBLEM_LIMITS) };
 }
 
-/** Equal for two looks between which nothing has changed but words. */
+/** A key that is equal for two health checks that differ only in their messages. */
 export const gistOf = ({ layers, silent }: ClusterHealth): string =>
   JSON.stringify([layers.map(({ state }) => state), WITNESSES.map((one) => silent[one]?.toSorted() ?? [])]);
 
-/** `kubelets: worker-1 does not answer`; nothing for a zone that is healthy. */
+/** For example `kubelets: worker-1 does not answer`, or `undefined` for a healthy zone. */
 export function firstProblem({ layers }: ClusterHealth): string | undefined {
   const first = layers.find(({ state }) => state === 'unhealthy');
   return first && `${first.layer}: ${first.problems[0]}`;
 }
 
-/** False where no API server says which nodes there are. */
+/** False if the nodes could not be listed because no API server responded. */
 export const seesNodes = ({ layers }: ClusterHealth): boolean =>
   layers.some(({ layer, state }) => layer === 'kubelets' && state !== 'unknown');

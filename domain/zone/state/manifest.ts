@@ -9,23 +9,23 @@ import type { ZonePlan } from '../operations/create.ts';
 import { existingZoneSpecSchema, type ZoneSpec } from '../spec/spec.ts';
 
 /**
- * One thing that a zone is made of, and who made it: enough to describe and to unmake it without the plan. It is written
- * before its making is asked for, so that whoever comes after an operation that was ended hard knows of it.
+ * One resource of a zone and its owner, with enough detail to describe and delete it without the plan. The entry is written
+ * before the resource is created, so the resource can be found even if the operation is terminated.
  */
 const entrySchema = z.object({
   step: z.string().min(1),
   kind: z.enum(kinds),
   owner: ownerSchema,
-  /** As it was given to the activity: outputs of other steps are filled in. */
+  /** The plan as the activity received it, with the outputs of other steps resolved. */
   plan: z.unknown(),
-  /** While it is being changed: plans of which it may still have something. */
+  /** During an in-place change: the earlier plans, which may still be partly in effect. */
   former: z.array(z.unknown()).optional(),
-  /** What identifies it; absent until it is known to be there. */
+  /** Identifies the resource. Absent until it is known to exist. */
   ref: z.looseObject({ id: z.string() }).optional(),
 });
 export type ManifestEntry = z.output<typeof entrySchema>;
 
-/** What identifies the parts that are there, by step; those only begun are not among them. */
+/** The refs of the created resources, by step id. Unfinished resources are left out. */
 export const refsOf = (parts: readonly ManifestEntry[]): Map<string, PartRef> =>
   new Map(parts.flatMap(({ step, ref }) => (ref === undefined ? [] : [[step, ref] as const])));
 
@@ -44,23 +44,23 @@ export const zoneManifestSchema = z.object({
   region: z.string(),
   imageId: z.string(),
   spec: existingZoneSpecSchema,
-  /** What the plan was made from besides the specification; zones that an early version made have none. */
+  /** The plan's inputs other than the spec. Absent in zones that an early version created. */
   facts: zoneFactsSchema.optional(),
   /** Set by `zonewright migrate` once it has installed what the directors of 0.1.0 did not. */
   bootstrapped: z.literal(true).optional(),
   /** Hash of the plan that was approved. */
   plan: z.string(),
   state: z.enum(ZONE_STATES),
-  /** Operation that wrote it last, and its run. */
+  /** The operation and run that last wrote the manifest. */
   operation: z.string().optional(),
   run: z.string().optional(),
   createdAt: z.iso.datetime(),
   updatedAt: z.iso.datetime(),
-  /** What was begun or made, in the order in which it was begun. */
+  /** The zone's resources, including unfinished ones, in the order in which their creation started. */
   made: z.array(entrySchema),
-  /** Steps that each step of the plan needs; unmaking goes the other way. */
+  /** The dependencies of each step. Resources are deleted in reverse dependency order. */
   needs: z.record(z.string(), z.array(z.string())),
-  /** Steps whose things outlive the zone. */
+  /** Steps whose resources are shared with other zones and outlive this one. */
   shared: z.array(z.string()),
 });
 storedFormat(zoneManifestSchema, { userInput: [existingZoneSpecSchema] });
@@ -69,7 +69,11 @@ export type ZoneManifest = z.output<typeof zoneManifestSchema>;
 export const manifestKey = (zone: string, storePrefix = ''): string =>
   `${storePrefix}zones/${zone}/manifest.json`;
 
-/** The manifest of a zone of which nothing is made yet. @param at time, ISO 8601 */
+/**
+ * The manifest of a zone that has no resources yet.
+ *
+ * @param at the current time, ISO 8601
+ */
 export const newManifest = (plan: ZonePlan, spec: ZoneSpec, at: string, facts?: ZoneFacts): ZoneManifest => ({
   format: 1,
   zone: plan.zone,
@@ -89,22 +93,22 @@ export const newManifest = (plan: ZonePlan, spec: ZoneSpec, at: string, facts?: 
   shared: plan.steps.filter((step) => step.shared).map(({ step }) => step),
 });
 
-/** Notes that a step is begun, or what it made; it stands in the same place. */
+/** Adds an entry, or replaces the entry of the same step in place. */
 export function withMade(manifest: ZoneManifest, entry: ManifestEntry, at: string): ZoneManifest {
-  const there = manifest.made.some(({ step }) => step === entry.step);
-  const made = there
+  const exists = manifest.made.some(({ step }) => step === entry.step);
+  const made = exists
     ? manifest.made.map((each) => (each.step === entry.step ? entry : each))
     : [...manifest.made, entry];
   return { ...manifest, made, updatedAt: at };
 }
 
-/** Adds what steps need that the zone's own plan does not know: machines that join later. */
+/** Adds the dependencies of steps that were not in the zone's original plan, such as those of a later join. */
 export const withNeeds = (manifest: ZoneManifest, needs: ZoneManifest['needs']): ZoneManifest => ({
   ...manifest,
   needs: { ...manifest.needs, ...needs },
 });
 
-/** Forgets what steps made, once it is gone; succeeds when it is not there. */
+/** Removes the entries of deleted resources. Unknown steps are ignored. */
 export function withoutMade(manifest: ZoneManifest, steps: readonly string[], at: string): ZoneManifest {
   const gone = new Set(steps);
   const needs = Object.fromEntries(Object.entries(manifest.needs).filter(([step]) => !gone.has(step)));
@@ -124,13 +128,13 @@ export const withMigrated = (
   imageId,
 });
 
-/** Names of the machines that a manifest lists, complete or half made: `worker-0`, in order. */
+/** The sorted names of the machines in a manifest, including unfinished ones. */
 export const machineNames = ({ made }: Pick<ZoneManifest, 'made'>): string[] =>
   [...new Set(made.flatMap(({ step }) => /^machines\/([^/]+)\//.exec(step)?.[1] ?? []))].toSorted((a, b) =>
     a.localeCompare(b, 'en', { numeric: true }),
   );
 
-/** What later operations plan from: a manifest without what was made. */
+/** A manifest with machine names in place of its resource list. Later operations plan from it. */
 export type ZoneAbout = Pick<
   ZoneManifest,
   'zone' | 'environment' | 'domain' | 'state' | 'imageId' | 'spec' | 'facts' | 'operation' | 'createdAt'
@@ -152,7 +156,7 @@ export function aboutZone(manifest: ZoneManifest): ZoneAbout {
   };
 }
 
-/** Which parts of a zone: exactly these steps, and everything below these prefixes. */
+/** Selects manifest entries by exact step id or by prefix. */
 export interface PartsWanted {
   readonly steps?: readonly string[];
   readonly prefixes?: readonly string[];
@@ -164,7 +168,7 @@ export const partsOf = (
 ): ManifestEntry[] =>
   made.filter(({ step }) => steps.includes(step) || prefixes.some((prefix) => step.startsWith(prefix)));
 
-/** @throws {ZonewrightError} of type `Conflict` when the zone is not one that operations can work on */
+/** @throws {ZonewrightError} `Conflict` if the zone is not active */
 export function mustBeActive({
   zone,
   state,
@@ -178,18 +182,18 @@ export function mustBeActive({
   );
 }
 
-const NEXT: Readonly<Record<ZoneState, readonly ZoneState[]>> = {
-  // From creating straight to destroyed when its creation was undone.
+const TRANSITIONS: Readonly<Record<ZoneState, readonly ZoneState[]>> = {
+  // A zone goes straight to `destroyed` if its creation is rolled back.
   creating: ['creating', 'active', 'destroying', 'destroyed'],
   active: ['active', 'destroying'],
-  // Back to what it was, where nothing is gone yet.
+  // It can return to its previous state if nothing has been deleted yet.
   destroying: ['creating', 'active', 'destroying', 'destroyed'],
   destroyed: ['destroyed'],
 };
 
-/** @throws {ZonewrightError} of type `Conflict` when the zone cannot get there from where it is */
+/** @throws {ZonewrightError} `Conflict` if the state transition is not allowed */
 export function withState(manifest: ZoneManifest, state: ZoneState, at: string): ZoneManifest {
-  if (!NEXT[manifest.state].includes(state)) {
+  if (!TRANSITIONS[manifest.state].includes(state)) {
     throw new ZonewrightError(
       'Conflict',
       `Cannot make zone "${manifest.zone}" ${state}: it is ${manifest.state}`,
@@ -208,8 +212,8 @@ export function withState(manifest: ZoneManifest, state: ZoneState, at: string):
 }
 
 /**
- * Whether a part needs no call of its own when all of its zone is destroyed. A route goes with its table, the private names of a
- * machine with their hosted zone, and what only a machine of the zone could undo with the machines, which may be dead already.
+ * Whether a resource needs no delete call when its whole zone is destroyed. Routes are deleted with their table, private
+ * DNS records with their hosted zone, and in-cluster objects with the machines, which may already be dead.
  */
 export const goesAlong = ({ kind, step }: { readonly kind: Kind; readonly step: string }): boolean =>
   kind === 'route' || (ZONE_KINDS as readonly Kind[]).includes(kind) || /^machines\/[^/]+\/names$/.test(step);

@@ -1,4 +1,4 @@
-/** Which release of zonewright each machine of a zone runs. It asks no machine, so it also works when they are dead. */
+/** Finds the zonewright release that each machine runs. It contacts no machine, so it also works when they are down. */
 import { z } from 'zod';
 import { AGENTS } from '../../agents.ts';
 import { batchesOf, SOME_AT_ONCE } from '../../batches.ts';
@@ -48,7 +48,7 @@ export function imageRelease(tags: Tags): string | undefined {
   return tags[BAKE_TAG] === undefined ? undefined : '0.1.0';
 }
 
-/** What is expected instead of an image whose join agent would refuse today's `machine.json`; `undefined` for any other. */
+/** Returns what was expected if the image's join agent would reject the current `machine.json`, otherwise `undefined`. */
 export function outdatedImage(imageId: string, tags: Tags): string | undefined {
   if (imageRelease(tags) !== '0.1.0') return undefined;
   return `an image of zonewright 0.2.0 or later: ${imageId} was baked by 0.1.0, and its machines cannot read the configuration that they get now. Bake a new image with "zonewright image bake builtin:zone"; for an existing zone, run "zonewright migrate ZONE"`;
@@ -63,7 +63,7 @@ export function mustNotBeOutdated(zone: string, images: ReadonlyMap<string, Tags
   if (issues.length > 0) throw new InvalidInput(`zone "${zone}"`, issues);
 }
 
-/** The images of the instances that a plan launches, wherever it keeps its steps. */
+/** The images of the instances that a plan launches, found at any depth of the plan. */
 export function imagesToLaunch(plan: unknown): string[] {
   if (typeof plan !== 'object' || plan === null) return [];
   const part = plan as {
@@ -72,7 +72,7 @@ export function imagesToLaunch(plan: unknown): string[] {
     readonly plan?: { readonly imageId?: unknown };
   };
   if (part.kind !== 'instance') return [...new Set(Object.values(plan).flatMap(imagesToLaunch))];
-  // What has an owner is an entry of the manifest: a machine that exists already.
+  // An object with an owner is a manifest entry, so its machine already exists.
   return part.owner === undefined && typeof part.plan?.imageId === 'string' ? [part.plan.imageId] : [];
 }
 

@@ -3,10 +3,10 @@ import { mustFit, type PlannedStep } from '../../plan.ts';
 import { refsOf, type ManifestEntry, type PartRef } from './manifest.ts';
 
 /**
- * What steps use of a zone that is there, by step.
+ * The refs of the existing resources that the steps use, by step id.
  *
- * @param refusal how the message begins: `Cannot join worker-2 to zone "zone03"`
- * @throws {ZonewrightError} `Conflict` when the zone lacks one of those that are needed
+ * @param refusal the start of the error message, e.g. `Cannot join worker-2 to zone "zone03"`
+ * @throws {ZonewrightError} `Conflict` if the manifest lacks a required resource
  */
 export function usedBy(
   steps: readonly PlannedStep[],

@@ -2,10 +2,10 @@ import type { MachineRole } from '../../pki/facts.ts';
 import { machineNamed } from '../layout/machine-names.ts';
 import { minorOf } from '../spec/versions.ts';
 
-const KUBELETS = 'no kubelet is newer than an API server, or more than three minor versions older';
+const KUBELETS = 'a kubelet must not be newer than an API server, or more than three minor versions older';
 
 /**
- * By how many minor versions a machine that joins may be ahead of one that is there.
+ * How many minor versions a joining machine may be ahead of an existing one.
  * https://kubernetes.io/releases/version-skew-policy/
  */
 const SKEWS = [
@@ -14,16 +14,16 @@ const SKEWS = [
     beside: 'director',
     least: 0,
     most: 1,
-    why: 'API servers skip no minor version, and never go back',
+    why: 'API servers cannot skip a minor version or be downgraded',
   },
   { joins: 'director', beside: 'worker', least: 0, most: 3, why: KUBELETS },
   { joins: 'worker', beside: 'director', least: -3, most: 0, why: KUBELETS },
 ] as const;
 
 /**
- * What is expected instead, where a machine with this Kubernetes may not join those that run.
+ * Returns what was expected if a machine with this Kubernetes version would violate the version skew policy.
  *
- * @param running their versions, by their names
+ * @param running the versions of the existing machines, by machine name
  */
 export function skewOf(
   role: MachineRole,

@@ -19,7 +19,7 @@ export const profileStep = (role: MachineRole): StepName<'instance-profile'> =>
   `access/instance-profile-${role}`;
 export const authorityStep = (id: string): StepName<'authority'> => `pki/${id}`;
 
-/** Folder of the zone's authorities in the zone store. */
+/** The zone store folder of the zone's CAs. */
 export const authoritiesFolder = ({
   facts,
   zone,
@@ -28,11 +28,11 @@ export const authoritiesFolder = ({
   readonly zone: string;
 }): string => `${facts.storePrefix}zones/${zone}/pki`;
 
-/** Certificate of the authority that signs for services; nothing secret. */
+/** The zone store key of the services CA certificate, which is not secret. */
 export const servicesAuthorityKey = (of: Parameters<typeof authoritiesFolder>[0]): string =>
   `${authoritiesFolder(of)}/${SERVICES_AUTHORITY}/certificate.pem`;
 
-/** An IAM role and an instance profile for each role of machine. */
+/** An IAM role and an instance profile for each machine role. */
 export const accessSteps = (layout: ZoneLayout): PlannedStep[] =>
   ROLES.flatMap((role): PlannedStep[] => {
     const name = `${layout.domain}-${role}`;
@@ -48,7 +48,7 @@ export const accessSteps = (layout: ZoneLayout): PlannedStep[] =>
           statements: [
             ownPrefix(layout),
             storeKeys({ region: layout.spec.region, bucket: layout.facts.bucket }),
-            ...(OF_ROLE[role]?.(layout) ?? []),
+            ...(STATEMENTS_BY_ROLE[role]?.(layout) ?? []),
           ],
         },
       },
@@ -64,8 +64,8 @@ export const accessSteps = (layout: ZoneLayout): PlannedStep[] =>
   });
 
 /**
- * A machine reads and writes below its own prefix of the zone store and does nothing else: `aws:userid` is
- * `<role id>:<instance id>` for the credentials of an instance, so no machine can reach another's.
+ * Lets a machine read and write only its own prefix of the zone store. For instance credentials, `aws:userid` is
+ * `<role id>:<instance id>`, so no machine can access another's prefix.
  */
 const ownPrefix = ({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'][number] => ({
   Effect: 'Allow',
@@ -75,7 +75,7 @@ const ownPrefix = ({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'][nu
   ],
 });
 
-/** The zone's worker, on its border, looks before each effect whether the operation still holds the zone. */
+/** Lets the border's Temporal worker read the fence, to check before each mutation that the operation holds the lock. */
 const fence = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'][number] => ({
   Effect: 'Allow',
   Action: ['s3:GetObject'],
@@ -83,8 +83,8 @@ const fence = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'][
 });
 
 /**
- * The zone's worker on the border makes and proves backups. It cannot delete any, nor list what there is, nor write down
- * anything about them: what counts as a backup, what was proven of it and which are kept is said by others.
+ * Lets the border's Temporal worker upload and read snapshots, to take and prove backups. It cannot list or delete backups
+ * or write their records, so it has no control over which backups count as proven or are retained.
  */
 const backups = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'] => {
   const folder = `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${backupsPrefix(zone, facts.storePrefix)}`;
@@ -98,11 +98,11 @@ const backups = ({ facts, spec, zone }: ZoneLayout): PlanOf<'role'>['statements'
   ];
 };
 
-/** The border reads what it applies: exactly the documents that the plan names. */
+/** Lets the border read exactly the rendered resources that the plan names. */
 function initialResources({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
   const Resource = (facts.resources ?? [])
     .filter(({ stages }) => stages !== undefined)
-    // By the start of each hash, so that 50 entries leave room in IAM's 10,240 characters.
+    // Match on a prefix of each hash, so that 50 entries fit into IAM's limit of 10,240 characters.
     .map(
       ({ digest }) =>
         `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${renderedKey(`${digest.slice(0, 16)}*`)}`,
@@ -110,7 +110,7 @@ function initialResources({ facts, spec }: ZoneLayout): PlanOf<'role'>['statemen
   return Resource.length === 0 ? [] : [{ Effect: 'Allow', Action: ['s3:GetObject'], Resource }];
 }
 
-/** A border has the keys of public names at once, whichever ordered them, and knows services by their certificates. */
+/** Lets borders share the public certificates that any of them ordered, and verify the certificates of services. */
 function publicCertificates(layout: ZoneLayout): PlanOf<'role'>['statements'] {
   const { facts, spec, zone } = layout;
   if (spec.https === undefined) return [];
@@ -121,13 +121,13 @@ function publicCertificates(layout: ZoneLayout): PlanOf<'role'>['statements'] {
       Action: ['s3:GetObject', 's3:PutObject'],
       Resource: [arn(`${httpsFolder(zone, facts.storePrefix)}*`)],
     },
-    ...knownServices(layout),
+    ...servicesCaAccess(layout),
     ...(spec.https.challenge === 'dns' ? dnsChallenges(layout) : []),
   ];
 }
 
-/** What speaks TLS to routers is known by this; nothing secret. */
-const knownServices = (layout: ZoneLayout): PlanOf<'role'>['statements'] => [
+/** Lets routers read the services CA certificate, which they use to verify TLS clients. */
+const servicesCaAccess = (layout: ZoneLayout): PlanOf<'role'>['statements'] => [
   {
     Effect: 'Allow',
     Action: ['s3:GetObject'],
@@ -137,8 +137,8 @@ const knownServices = (layout: ZoneLayout): PlanOf<'role'>['statements'] => [
   },
 ];
 
-/** The kubelet pulls what the zone may run and ECR has; where there is no rule, what this account has. */
-function pulls({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
+/** Lets the kubelet pull from the ECR repositories in `containerImages.from`, or by default from all in this account. */
+function ecrAccess({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
   const arn = (region: string, account: string, repository: string) =>
     `arn:${partitionOf(spec.region)}:ecr:${region}:${account}:repository/${repository}*`;
   const { from } = spec.containerImages;
@@ -154,14 +154,14 @@ function pulls({ facts, spec }: ZoneLayout): PlanOf<'role'>['statements'] {
   ];
 }
 
-const ofControllers = ({ spec: { region, resources = [] }, facts: { accountId }, domain }: ZoneLayout) =>
+const controllerAccess = ({ spec: { region, resources = [] }, facts: { accountId }, domain }: ZoneLayout) =>
   cloudStatements(
     resources.flatMap(({ role }) => role ?? []),
     { region, accountId },
     domain,
   );
 
-const OF_ROLE: Readonly<Partial<Record<MachineRole, (layout: ZoneLayout) => Statements>>> = {
+const STATEMENTS_BY_ROLE: Readonly<Partial<Record<MachineRole, (layout: ZoneLayout) => Statements>>> = {
   border: (layout) => [
     fence(layout),
     ...backups(layout),
@@ -170,9 +170,9 @@ const OF_ROLE: Readonly<Partial<Record<MachineRole, (layout: ZoneLayout) => Stat
     ...relayAccess(layout, output(roleStep('worker'))),
   ],
   worker: (layout) => [
-    ...pulls(layout),
-    ...ofControllers(layout),
-    ...(layout.spec.https && layout.spec.router === 'every-node' ? knownServices(layout) : []),
+    ...ecrAccess(layout),
+    ...controllerAccess(layout),
+    ...(layout.spec.https && layout.spec.router === 'every-node' ? servicesCaAccess(layout) : []),
   ],
 };
 
@@ -187,12 +187,12 @@ export const authoritySteps = (layout: ZoneLayout): PlannedStep[] =>
       bucket: layout.facts.bucket,
       prefix: authoritiesFolder(layout),
       profile: id,
-      // The domain, not "zone03": it is what tells the authorities of zones apart.
+      // Use the full domain, because zones of different environments can share a name like "zone03".
       zone: layout.domain,
     },
   }));
 
-/** Which hosted zone it is, a border asks Route 53; there it writes what an authority looks for, and nothing else. */
+/** Lets a border find its hosted zone and write ACME challenge records, and no other records. */
 function dnsChallenges({ spec, domain }: ZoneLayout): PlanOf<'role'>['statements'] {
   const arn = (what: string) => `arn:${partitionOf(spec.region)}:route53:::${what}/*`;
   const names = [...new Set([domain, spec.https?.domain ?? domain])].map((one) => `_acme-challenge.${one}`);
@@ -217,7 +217,7 @@ function dnsChallenges({ spec, domain }: ZoneLayout): PlanOf<'role'>['statements
 
 export type Statements = Extract<Planned<PlanOf<'role'>>['statements'], readonly unknown[]>;
 
-/** A border reads invitations and cannot write one; it reaches the prefixes of its zone's hosts, and that of no instance. */
+/** Lets a border read but not write invitations, and access the prefixes of the zone's hosts but not of its instances. */
 function relayAccess({ spec, facts, zone }: ZoneLayout, workerRoleId: Output<string>): Statements {
   if (spec.hosts === undefined) return [];
   const arn = (key: string) => `arn:${partitionOf(spec.region)}:s3:::${facts.bucket}/${key}`;

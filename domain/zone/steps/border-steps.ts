@@ -1,4 +1,4 @@
-/** Which borders the public names of a zone lead to. */
+/** Adds borders to a zone's public DNS records and load balancer, and removes them. */
 import type { PlanOf } from '../../resources/index.ts';
 import { amended, type Amendment } from '../operations/amend.ts';
 import { balancerStep, portsOf } from './load-balancer-steps.ts';
@@ -13,12 +13,12 @@ export interface BorderAddress {
   readonly publicIp: string;
 }
 
-const isOfOne = (name: string): boolean => /^border-\d+\./.test(name);
+const isSingleBorderName = (name: string): boolean => /^border-\d+\./.test(name);
 
-/** The names once a border takes requests. */
+/** Adds a border to the DNS records. */
 export function withBorder(names: Names, { name, publicIp }: BorderAddress): Names {
   const records = names.records.map((record) =>
-    isOfOne(record.name) || record.aliasIn !== undefined
+    isSingleBorderName(record.name) || record.aliasIn !== undefined
       ? record
       : { ...record, values: [...new Set([...record.values, publicIp])] },
   );
@@ -32,7 +32,7 @@ export function withBorder(names: Names, { name, publicIp }: BorderAddress): Nam
   };
 }
 
-/** The names once a border is to get no more requests. The only one stays: resolvers remember for long that a name has no address. */
+/** Removes a border from the DNS records. The last one is kept, because resolvers cache negative answers for long. */
 export function withoutBorder(names: Names, { name, publicIp }: BorderAddress): Names {
   const records = names.records
     .filter((record) => record.name !== name)
@@ -42,7 +42,7 @@ export function withoutBorder(names: Names, { name, publicIp }: BorderAddress): 
 
 type Balancer = PlanOf<'load-balancer'>;
 
-/** The load balancer with a border, or without one. The only one stays: nothing is won by draining it. */
+/** Adds a border to the load balancer's targets or removes it. The last one is kept, because draining it gains nothing. */
 export function withTarget(balancer: Balancer, privateIp: string, takesRequests: boolean): Balancer {
   const targets = takesRequests
     ? [...new Set([...balancer.targets, privateIp])]
@@ -50,7 +50,7 @@ export function withTarget(balancer: Balancer, privateIp: string, takesRequests:
   return targets.length === 0 ? balancer : { ...balancer, targets };
 }
 
-/** What gives the load balancer of the borders the ports of a file, where there is one. */
+/** The amendment that sets the border load balancer's ports from the spec. Empty if there is nothing to change. */
 export function withPorts(made: readonly ManifestEntry[], spec: ZoneSpec): Amendment[] {
   const part = made.find(({ step }) => step === balancerStep('border'));
   const amendment = part && amended(part, { ...(part.plan as Balancer), ports: portsOf({ spec }, 'border') });

@@ -12,7 +12,7 @@ export const voterStep = (machine: string, cluster: EtcdCluster): StepName<'etcd
 
 type Director = Pick<MachinePlan, 'slot' | 'privateIp'>;
 
-/** The members that a director is: one of each cluster. */
+/** A director's memberships, one for each etcd cluster. */
 export const membersOf = ({ slot, privateIp }: Director): MemberOf[] =>
   ETCD_CLUSTERS.map((cluster) => ({
     cluster,
@@ -20,7 +20,7 @@ export const membersOf = ({ slot, privateIp }: Director): MemberOf[] =>
     peerUrl: peerUrl(cluster, privateIp),
   }));
 
-/** A director that joins finds a cluster: its etcd waits to be let in rather than making one of its own. */
+/** Configures a joining director's etcd members to join the existing clusters instead of bootstrapping new ones. */
 export const joiningConfig = (config: MachineConfigInput): MachineConfigInput => ({
   ...config,
   cluster: {
@@ -31,8 +31,8 @@ export const joiningConfig = (config: MachineConfigInput): MachineConfigInput =>
 });
 
 /**
- * The steps of a director that joins: its places in etcd before its machine, its votes after all else. Undone the
- * other way round, a vote is taken back while the machine still runs: of two voters none may go before.
+ * Adds the etcd steps of a joining director: it becomes a learner before its instance starts, and is promoted last. In an
+ * undo, the voter is therefore removed while it is still running. A two-member cluster would otherwise lose quorum.
  */
 export function withMembers(
   layout: ZoneLayout,
@@ -48,7 +48,7 @@ export function withMembers(
       step: memberStep(name, member.cluster),
       kind: 'etcd-member',
       summary: `adding ${name} to etcd "${member.cluster}" as a learner`,
-      plan: { ...member, others: companyOf(others, member.cluster) },
+      plan: { ...member, others: peerUrlsByName(others, member.cluster) },
     },
     {
       ...common,
@@ -59,11 +59,11 @@ export function withMembers(
       after: [memberStep(name, member.cluster), certificatesStep(name)],
     },
   ]);
-  const places = ETCD_CLUSTERS.map((cluster) => memberStep(name, cluster));
+  const memberSteps = ETCD_CLUSTERS.map((cluster) => memberStep(name, cluster));
   const waits = (step: PlannedStep): PlannedStep =>
-    step.step === instanceStep(name) ? { ...step, after: [...(step.after ?? []), ...places] } : step;
+    step.step === instanceStep(name) ? { ...step, after: [...(step.after ?? []), ...memberSteps] } : step;
   return [...steps.map(waits), ...members];
 }
 
-const companyOf = (others: readonly Director[], cluster: EtcdCluster): Record<string, string> =>
+const peerUrlsByName = (others: readonly Director[], cluster: EtcdCluster): Record<string, string> =>
   Object.fromEntries(others.map(({ slot, privateIp }) => [memberName(slot), peerUrl(cluster, privateIp)]));

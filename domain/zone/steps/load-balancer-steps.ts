@@ -1,4 +1,4 @@
-/** Network load balancers before the borders and before the API servers, where a zone's file wants them. */
+/** Optional Network Load Balancers in front of the borders and the API servers. */
 import { sha256Hex } from '../../hash.ts';
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { BALANCER_PREFIX } from '../../resources/load-balancer.ts';
@@ -20,7 +20,7 @@ export const API_PORT = 6443;
 
 export const balancerStep = (role: Balanced): StepName<'load-balancer'> => `network/load-balancer-${role}`;
 
-/** Roles that have one before them. */
+/** The roles that have a load balancer. */
 export const balancedIn = ({ spec }: ZoneLayout): Balanced[] => [
   ...(spec.border.loadBalancer ? (['border'] as const) : []),
   ...(spec.api?.by === 'load-balancer' ? (['director'] as const) : []),
@@ -48,7 +48,7 @@ export const balancerSteps = (layout: ZoneLayout): PlannedStep[] =>
     after: [PUBLIC_ROUTE, rulesStep(`${role}-balancer`)],
   }));
 
-/** Borders are added and drained as they come and go. Of directors it has all slots, as the proxy of each machine does. */
+/** Borders are registered and drained as they join and leave. All director slots are always targets, even empty ones. */
 const targetsOf = (layout: ZoneLayout, role: Balanced) =>
   role === 'border'
     ? { targets: machinesOf(layout, role).map(({ privateIp }) => privateIp), showsClients: true }
@@ -67,13 +67,13 @@ export const balancerRules = (layout: ZoneLayout, role: Balanced): Rules => ({
   egress: portsOf(layout, role).map((port) => tcp(port, group(role), 'targets')),
 });
 
-/** Whom directors hear beside the zone itself. */
+/** The rules that let clients outside the zone reach the API servers. */
 export const apiFromOutside = (layout: ZoneLayout): Rule[] =>
   balancedIn(layout).includes('director')
     ? [tcp(API_PORT, group('director-balancer'), 'API server')]
     : apiClients(layout);
 
-/** Of a record that leads to it. */
+/** The fields of an alias record that points at a role's load balancer. */
 export const aliasOf = (role: Balanced) => ({
   values: [output(balancerStep(role), 'dnsName')],
   aliasIn: output(balancerStep(role), 'hostedZoneId'),

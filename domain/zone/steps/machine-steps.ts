@@ -17,17 +17,18 @@ import {
   subnetStep,
 } from './network-steps.ts';
 import { privateNameSteps } from '../dns/private-names.ts';
+import { pickInstanceOptions } from '../spec/instance-options.ts';
 import { rulesStep, securityGroupStep } from './rules.ts';
 import { slotSteps, takenFromSlot } from './slot-steps.ts';
 
-/** Renders a machine's user data; it lives in `machine/`, which plans do not import. */
+/** Renders a machine's user data. Injected, because `domain/` must not import `machine/`. */
 export type UserDataOf = (config: MachineConfigInput) => string;
 
 export const instanceStep = (machine: string): StepName<'instance'> => `machines/${machine}/instance`;
 export const certificatesStep = (machine: string): StepName<'machine-certificates'> =>
   `machines/${machine}/certificates`;
 export const admissionStep = (machine: string): StepName<'node-admission'> => `machines/${machine}/admission`;
-/** The Node object of a machine that joins later; what a zone is created with is undone as a whole. */
+/** Only for machines that join later. The initial nodes need no such step: the whole zone is rolled back. */
 export const nodeStep = (machine: string): StepName<'node'> => `machines/${machine}/node`;
 export const discoveryStep = (machine: string): StepName<'discovery-member'> =>
   `machines/${machine}/discovery`;
@@ -36,7 +37,7 @@ const elasticIpStep = (machine: string): StepName<'elastic-ip-association'> =>
 const podRouteStep = (machine: string, table: string): StepName<'route'> =>
   `machines/${machine}/pod-route-${table}`;
 
-/** Instances, what belongs to them alone, and the admission of the nodes, which comes last. */
+/** The steps of each machine: its instance and related resources, and last the admission of its node. */
 export const machineSteps = (layout: ZoneLayout, userDataOf: UserDataOf): PlannedStep[] =>
   layout.machines.flatMap((machine) => [
     ...slotSteps(layout, machine),
@@ -53,7 +54,7 @@ export const machineSteps = (layout: ZoneLayout, userDataOf: UserDataOf): Planne
 const nameOf = ({ domain }: ZoneLayout, { name }: MachinePlan): string => `${domain}-${name}`;
 
 function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: UserDataOf): PlannedStep {
-  const { name, role, subnet, privateIp, instanceType, rootVolume, tenancy, ephemeral } = machine;
+  const { name, role, subnet, privateIp, instanceType, rootVolume } = machine;
   return {
     step: instanceStep(name),
     kind: 'instance',
@@ -64,8 +65,7 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: UserData
       imageId: layout.facts.imageId,
       instanceType,
       root: { encrypted: true, volume: rootVolume },
-      ...(tenancy && { tenancy }),
-      ...(ephemeral && { ephemeral }),
+      ...pickInstanceOptions(machine),
       ...takenFromSlot(machine),
       subnetId: output(subnetStep(subnet)),
       privateIp,
@@ -73,15 +73,15 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: UserData
       profileName: output(profileStep(role), 'profileName'),
       userData: userDataOf(machineConfig(layout, machine)),
       shutdownBehavior: 'stop',
-      // Only workers forward what is not addressed to themselves: their pods' packets.
+      // Worker nodes forward the packets of their pods, so they need the check disabled.
       sourceDestCheck: role !== 'worker',
     },
-    after: [rulesStep(role), ...waysOut(machine), ...(role === 'border' ? namingSteps(layout) : [])],
+    after: [rulesStep(role), ...egressRoutes(machine), ...(role === 'border' ? namingSteps(layout) : [])],
   };
 }
 
-/** Routes without which a machine would boot into silence: its own, and that of the NAT gateway behind it. */
-const waysOut = ({ role, subnet }: MachinePlan): string[] =>
+/** The routes that a machine needs to reach the internet at boot: its subnet's, and that of its NAT gateway. */
+const egressRoutes = ({ role, subnet }: MachinePlan): string[] =>
   role === 'border' ? [PUBLIC_ROUTE] : [privateRoute(subnet.replace('private-', '')), PUBLIC_ROUTE];
 
 const elasticIp = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
@@ -123,12 +123,12 @@ const certificates = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => 
   after: [
     ...AUTHORITY_IDS.map(authorityStep),
     ...(machine.role === 'director' ? [authorityStep(SERVICE_ACCOUNT_KEY.id)] : []),
-    // A border reaches the store, where its requests go, by its Elastic IP only.
+    // A border needs its Elastic IP to upload its signing requests to the zone store.
     ...(machine.role === 'border' ? [elasticIpStep(machine.name)] : []),
   ],
 });
 
-/** The way to a worker's pods, in every route table: borders and directors reach them, too. */
+/** Routes a worker node's pod CIDR in every route table, because borders and directors reach pods too. */
 const podRoutes = (layout: ZoneLayout, machine: MachinePlan): PlannedStep[] => {
   const { name, podCidr } = machine;
   if (podCidr === undefined) return [];
@@ -146,7 +146,7 @@ const podRoutes = (layout: ZoneLayout, machine: MachinePlan): PlannedStep[] => {
   }));
 };
 
-/** Lets a machine's agents into the discovery etcd: a worker's to announce its pods, a border's to route to them. */
+/** Gives a machine's agents access to the discovery etcd: worker nodes register pods there, and borders read them. */
 const discovery = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   step: discoveryStep(machine.name),
   kind: 'discovery-member',
@@ -163,13 +163,13 @@ const discovery = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   after: controlPlane(layout),
 });
 
-/** What the zone's worker on the border needs to reach the directors. */
+/** The steps that must finish before the Temporal worker on the border can reach the directors. */
 const controlPlane = (layout: ZoneLayout): string[] =>
   (['border', 'director'] as const)
     .flatMap((role) => machinesOf(layout, role))
     .map(({ name }) => certificatesStep(name));
 
-/** A node takes work once its pods can be reached, and the zone's worker on the border can say so to the API server. */
+/** Makes a node schedulable, once its pods are routable and the border can reach the API server. */
 const admission = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   step: admissionStep(machine.name),
   kind: 'node-admission',
@@ -189,7 +189,7 @@ const admission = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => ({
   ],
 });
 
-/** A node is named after its instance: the output comes with the text around it. */
+/** A node's name contains its instance id, so it is a formatted output of the instance step. */
 export const nodeNameOf = (
   machine: string,
   role: MachineRole,

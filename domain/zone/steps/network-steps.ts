@@ -19,7 +19,7 @@ const natGateway = (letter: string): StepName<'nat-gateway'> => `network/nat-gat
 export const ROUTE_TABLES = ['public', ...LETTERS.map((letter) => `private-${letter}`)];
 export const routeTableStep = (table: string): StepName<'route-table'> => `network/route-table-${table}`;
 
-/** VPC, gateways, subnets, addresses, route tables, the routes out and the way to S3. */
+/** The VPC, gateways, subnets, Elastic IPs, route tables, default routes and S3 endpoint. */
 export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
   {
     step: VPC,
@@ -94,7 +94,11 @@ function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
 export const natLetters = ({ spec }: Pick<ZoneLayout, 'spec'>): readonly Letter[] =>
   spec.network.nat === 'single' ? ['a'] : LETTERS;
 
-/** Letter of the NAT gateway through which a private subnet reaches the world. @param nats letters of those there are */
+/**
+ * The letter of the NAT gateway that a private subnet uses.
+ *
+ * @param nats the letters of the zone's NAT gateways
+ */
 export const gatewayFor = (letter: Letter, nats: readonly Letter[]): Letter =>
   nats.includes(letter) ? letter : 'a';
 
@@ -117,7 +121,7 @@ const natSteps = (layout: ZoneLayout): PlannedStep[] =>
         allocationId: output(natAddress(letter)),
         privateIp: natIp(layout.addresses, LETTERS.indexOf(letter)),
       },
-      // EC2 lets a NAT gateway fail whose VPC has no internet gateway yet.
+      // A NAT gateway fails if its VPC has no internet gateway yet.
       after: [GATEWAY],
     },
   ]);

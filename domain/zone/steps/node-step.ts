@@ -3,8 +3,8 @@ import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
 import { instanceStep, nodeNameOf, nodeStep } from './machine-steps.ts';
 
 /**
- * Kubernetes must know this very instance before the node is asked anything. The Node object is the kubelet's work: it
- * is undone once the machine that could make it again is gone.
+ * Adds a step that waits for the instance's Node object before admission. The step is undone last, after the instance is
+ * terminated, because a running kubelet would register the Node again.
  */
 export function withNode(
   layout: ZoneLayout,

@@ -1,4 +1,4 @@
-/** A rule of a security group, in short. */
+/** Helpers for writing security group rules. */
 import { output, type Planned, type StepName } from '../../plan.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import type { PlanOf } from '../../resources/index.ts';
@@ -12,7 +12,7 @@ export interface Rules {
 }
 
 export type Balanced = Exclude<MachineRole, 'worker'>;
-/** What has a security group. */
+/** The machine roles and load balancers that have a security group. */
 export type Grouped = MachineRole | `${Balanced}-balancer`;
 
 export const securityGroupStep = (role: Grouped): StepName<'security-group'> =>
@@ -36,7 +36,7 @@ export const udp = (port: number, peer: Peer, description: string): Rule => ({
 });
 export const everything = (peer: Peer, description: string): Rule => ({ protocol: '-1', peer, description });
 
-/** Whoever may ask for names does so by either. */
+/** DNS needs both UDP and TCP. */
 export const names = (peer: Peer): Rule[] => [
   udp(53, peer, 'names of the zone'),
   tcp(53, peer, 'names of the zone'),

@@ -29,7 +29,7 @@ const DISCOVERY_PEER = 2390;
 const KUBELET = 10_250;
 const SSH = 22;
 
-/** A group for each role and load balancer, and what it may hear and say. */
+/** A security group with its rules for each machine role and load balancer. */
 export const securityGroupSteps = (layout: ZoneLayout): PlannedStep[] => [
   ...ROLES.flatMap((role) => groupSteps(layout, role, withHosts(layout, RULES[role](layout)))),
   ...balancedIn(layout).flatMap((role) =>
@@ -44,10 +44,10 @@ const RULES: Readonly<Record<MachineRole, (layout: ZoneLayout) => Rules>> = {
 };
 
 const pods = ({ addresses }: ZoneLayout): Peer => ({ cidr: addresses.podCidr });
-const throughBorder = ({ spec }: ZoneLayout): boolean => spec.border.sshFrom.length > 0;
+const allowsSsh = ({ spec }: ZoneLayout): boolean => spec.border.sshFrom.length > 0;
 
 /**
- * What every machine asks of the world: the store and AWS by HTTPS (or HTTP), and the time. Security groups do not
+ * Egress that every machine needs: HTTPS and HTTP for the zone store and AWS APIs, and NTP. Security groups do not
  * filter the VPC's resolver: https://docs.aws.amazon.com/vpc/latest/userguide/vpc-security-groups.html
  */
 const COMMON: readonly Rule[] = [
@@ -69,7 +69,7 @@ function borderRules(layout: ZoneLayout): Rules {
     ],
     egress: [
       ...COMMON,
-      ...elsewhere(layout),
+      ...customPortEgress(layout),
       tcp(API, group('director'), 'API server'),
       tcp(ETCD_CLIENT, group('director'), 'health of etcd'),
       tcp(DISCOVERY_CLIENT, group('director'), 'discovery'),
@@ -78,20 +78,20 @@ function borderRules(layout: ZoneLayout): Rules {
       everything(pods(layout), 'pods'),
       ...(['director', 'worker'] as const).flatMap((role) => monitored(layout, role, group(role))),
       ...logs(layout, group('border')),
-      ...(throughBorder(layout)
+      ...(allowsSsh(layout)
         ? (['director', 'worker'] as const).map((role) => tcp(SSH, group(role), 'ssh'))
         : []),
     ],
   };
 }
 
-/** Whom a border asks beside AWS, where that is at a port of its own. */
-function elsewhere({ spec, facts }: ZoneLayout): Rule[] {
+/** Egress from a border to the OpenID provider, the ACME server and Temporal, if they use ports other than 80 and 443. */
+function customPortEgress({ spec, facts }: ZoneLayout): Rule[] {
   const portOf = (url: string | undefined): number => Number(url && new URL(url).port) || 443;
   const asked = new Map([
     [portOf(spec.signIn?.issuer), 'who people are'],
     [portOf(spec.https?.directory), 'certificates'],
-    // The zone's worker takes its work from there.
+    // The border's Temporal worker polls this port.
     [Number(facts.temporal.address.split(':').at(-1)), 'Temporal'],
   ]);
   return [...asked].flatMap(([port, what]) => ([80, 443].includes(port) ? [] : [tcp(port, WORLD, what)]));
@@ -111,13 +111,13 @@ function directorRules(layout: ZoneLayout): Rules {
       tcp(API, group('border'), 'API server'),
       tcp(API, group('worker'), 'API server'),
       ...apiFromOutside(layout),
-      // Pods keep their own address on the way, which no security group is known for.
+      // Pod traffic keeps its source address, which belongs to no security group.
       tcp(API, pods(layout), 'API server, from pods'),
       tcp(ETCD_CLIENT, group('border'), 'health of etcd'),
       tcp(DISCOVERY_CLIENT, group('border'), 'discovery: services'),
       tcp(DISCOVERY_CLIENT, group('worker'), 'discovery: presence'),
       tcp(DISCOVERY_CLIENT, pods(layout), 'discovery: locks of services'),
-      ...(throughBorder(layout) ? [tcp(SSH, group('border'), 'ssh')] : []),
+      ...(allowsSsh(layout) ? [tcp(SSH, group('border'), 'ssh')] : []),
       ...monitored(layout, 'director', group('border')),
     ],
     egress: [
@@ -136,7 +136,7 @@ function workerRules(layout: ZoneLayout): Rules {
     ingress: [
       tcp(KUBELET, group('director'), 'kubelet: exec and logs'),
       everything(group('director'), 'pods, from API servers'),
-      // To pods; a rule cannot tell them from the node they are on. Kubelet and ssh are among it.
+      // For traffic to pods, which a rule cannot tell from traffic to their node. It also covers the kubelet and SSH.
       everything(group('border'), 'pods, from the router'),
       everything(group('worker'), 'pods, from nodes'),
       everything(pods(layout), 'pods, from pods'),
@@ -153,7 +153,7 @@ function workerRules(layout: ZoneLayout): Rules {
   };
 }
 
-/** Groups refer to each other, so their rules come after all. */
+/** Groups refer to each other, so their rules are a separate step. */
 function groupSteps({ domain }: ZoneLayout, role: Grouped, rules: Rules): PlannedStep[] {
   const name = `${domain}-${role}`;
   return [
@@ -176,10 +176,10 @@ function groupSteps({ domain }: ZoneLayout, role: Grouped, rules: Rules): Planne
   ];
 }
 
-/** Hosts that are not EC2's are in no group: what holds for workers holds for their range. */
+/** Hosts outside EC2 are in no security group, so each rule for worker nodes is repeated for the hosts' CIDR block. */
 function withHosts({ spec: { hosts } }: ZoneLayout, { ingress, egress }: Rules): Rules {
   if (hosts === undefined) return { ingress, egress };
-  // EC2 refuses a rule twice, whatever it is said to be for.
+  // EC2 rejects a duplicate rule even if its description differs.
   const isAmong = (rules: readonly Rule[], rule: Rule) =>
     rules.some((one) => isSame({ ...one, description: rule.description }, rule));
   const widened = (rules: readonly Rule[]) => [
@@ -192,9 +192,7 @@ function withHosts({ spec: { hosts } }: ZoneLayout, { ingress, egress }: Rules):
   return { ingress: widened(ingress), egress: widened(egress) };
 }
 
-// Ways that a zone needs which is monitored, and no other has.
-
-/** What Prometheus asks of machines of a role, from the border. */
+/** The ports that Prometheus on the border scrapes on machines of a role. Empty without monitoring. */
 const monitored = ({ spec }: ZoneLayout, role: 'director' | 'worker', peer: Peer): Rule[] => {
   if (spec.monitoring !== true) return [];
   const { machine, etcd, discovery } = MONITORED_PORTS;
@@ -202,6 +200,6 @@ const monitored = ({ spec }: ZoneLayout, role: 'director' | 'worker', peer: Peer
   return ports.map((port) => tcp(port, peer, 'metrics'));
 };
 
-/** What machines send to the border. */
+/** The port on which the border receives logs. Empty without monitoring. */
 const logs = ({ spec }: ZoneLayout, peer: Peer): Rule[] =>
   spec.monitoring === true ? [tcp(LOGS_PORT, peer, 'journals')] : [];

@@ -10,8 +10,8 @@ export const etcdVolumeStep = (machine: string): StepName<'data-volume'> => `mac
 export const dataVolumeStep = (machine: string): StepName<'data-volume'> => `machines/${machine}/data-volume`;
 
 /**
- * What a director with a volume for etcd has beside its machine, and leaves to the next one: its address and its data. So the
- * next one is the same member of etcd. A worker with a volume for data leaves that.
+ * The resources that outlive a machine and pass to its replacement. A director with an etcd volume keeps that volume and
+ * its network interface, so the replacement is the same etcd member. A worker node keeps its data volume.
  */
 export function slotSteps({ domain }: ZoneLayout, machine: MachinePlan): PlannedStep[] {
   const { name, role, subnet, privateIp, availabilityZone, etcdVolume, dataVolume } = machine;
@@ -41,7 +41,7 @@ export function slotSteps({ domain }: ZoneLayout, machine: MachinePlan): Planned
   ];
 }
 
-/** What a machine takes over from its slot, where it has one. */
+/** The instance plan fields that attach the slot's volume and network interface, if it has them. */
 export const takenFromSlot = ({ name, etcdVolume, dataVolume }: MachinePlan) =>
   dataVolume
     ? { volumeId: output(dataVolumeStep(name)) }

@@ -3,7 +3,7 @@ import { clusterTag } from '../spec/cloud-roles.ts';
 import type { ZoneLayout } from '../layout/layout.ts';
 import { TAGGED_KINDS, type Tags } from '../spec/tags.ts';
 
-/** Steps with the tags of their zone. These are given at creation, since organisations refuse what is made without theirs. */
+/** Adds the zone's tags to its steps. Tags are set at creation, because tag policies can reject untagged resources. */
 export const tagged = (layout: ZoneLayout, steps: readonly PlannedStep[]): PlannedStep[] =>
   steps.map((step) => {
     const tags = TAGGED_KINDS.includes(step.kind)
@@ -12,7 +12,7 @@ export const tagged = (layout: ZoneLayout, steps: readonly PlannedStep[]): Plann
     return Object.keys(tags).length === 0 ? step : { ...step, tags };
   });
 
-/** What controllers of the cluster find and may use, and never delete: https://cloud-provider-aws.sigs.k8s.io/prerequisites/ */
+/** Tags by which controllers find resources that they may use but not delete: https://cloud-provider-aws.sigs.k8s.io/prerequisites/ */
 function forControllers({ spec, domain }: ZoneLayout, { kind, step, role }: PlannedStep): Tags {
   if (!spec.resources?.some((resource) => resource.role)) return {};
   const shared = { [clusterTag(domain)]: 'shared' };
