@@ -1,16 +1,17 @@
 /** Commands, flags and values that an earlier release had. They work, print a note on stderr, and are hidden from help. */
-import { Option, type Command } from 'commander';
+import { Option } from 'commander';
+import type { CliCommand } from './shared/command.ts';
 import { noteDeprecated } from '../../connections/deprecation.ts';
 import { OUTCOMES } from '../../domain/operations/states.ts';
 import { addChoiceCommand } from './op/decide.ts';
 
-export function addDeprecatedSpellings(program: Command): void {
+export function addDeprecatedSpellings(program: CliCommand): void {
   addOpSkip(commandAt(program, 'op'));
   acceptOutcomeAsState(commandAt(program, 'op', 'list'));
   acceptZoneFlag(commandAt(program, 'service', 'list'));
 }
 
-function commandAt(program: Command, ...path: readonly string[]): Command {
+function commandAt(program: CliCommand, ...path: readonly string[]): CliCommand {
   return path.reduce((parent, name) => {
     const command = parent.commands.find((one) => one.name() === name);
     if (command === undefined) throw new TypeError(`Cannot find command "${path.join(' ')}"`);
@@ -18,7 +19,7 @@ function commandAt(program: Command, ...path: readonly string[]): Command {
   }, program);
 }
 
-function addOpSkip(op: Command): void {
+function addOpSkip(op: CliCommand): void {
   addChoiceCommand(op, 'skip', { hidden: true }).hook('preAction', () =>
     noteDeprecated('"op skip": use "op decide <operation> skip"'),
   );
@@ -27,7 +28,7 @@ function addOpSkip(op: Command): void {
 const isOutcome = (value: unknown): boolean => OUTCOMES.some((outcome) => outcome === value);
 
 /** `op list --state done`. Help keeps listing the open states only. */
-function acceptOutcomeAsState(list: Command): void {
+function acceptOutcomeAsState(list: CliCommand): void {
   const state = list.options.find(({ long }) => long === '--state');
   const parseOpenState = state?.parseArg;
   if (state === undefined || parseOpenState === undefined)
@@ -44,7 +45,7 @@ function acceptOutcomeAsState(list: Command): void {
 }
 
 /** `service list --zone zone03` */
-function acceptZoneFlag(list: Command): void {
+function acceptZoneFlag(list: CliCommand): void {
   list.addOption(new Option('--zone <zone>').hideHelp()).hook('preAction', () => {
     const zone = list.getOptionValue('zone') as string | undefined;
     if (zone === undefined) return;

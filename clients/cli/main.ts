@@ -1,4 +1,4 @@
-/** `zonewright <noun> <verb>`: what a person types, from the arguments to the exit code. */
+/** Entry point of the CLI: runs the command line and sets the exit code. */
 import { isTraced } from '../../connections/traced.ts';
 import { mindReaders } from '../terminal/readers.ts';
 import { outputOf } from '../terminal/output.ts';

@@ -1,8 +1,9 @@
-/** The tree of nouns and verbs. A noun's file adds its own part and imports what is heavy only when a verb runs. */
-import { Command } from 'commander';
+/** Builds the command tree. Command files import heavy modules only when a command runs, so that help loads quickly. */
+import { Help, type Command } from 'commander';
 import project from '../../package.json' with { type: 'json' };
 import { addAwsCommands } from './setup/aws.ts';
 import { addCompletionCommand } from './shell/completion.ts';
+import { CliCommand } from './shared/command.ts';
 import { addContextCommands } from './setup/context.ts';
 import { addDashboardCommand } from './servers/dashboard.ts';
 import { addDeprecatedSpellings } from './deprecated.ts';
@@ -29,48 +30,55 @@ import { addToolchainCommands } from './setup/toolchain.ts';
 import { addWorkersCommands } from './servers/workers.ts';
 import { addZoneCommands } from './zone/commands.ts';
 
-const NOUNS = [
-  addStartCommand,
-  addInitCommand,
-  addImageCommands,
-  addZoneCommands,
-  addEtcdCommands,
-  addServiceCommands,
-  addSecretCommands,
-  addPkiCommands,
-  addNodeCommands,
-  addOpCommands,
-  addSlackCommands,
-  addScheduleCommands,
-  addServerCommands,
-  addWorkersCommands,
-  addMigrateCommand,
-  addMetricsCommands,
-  addNotifyCommands,
-  addAwsCommands,
-  addDoctorCommand,
-  addDashboardCommand,
-  addContextCommands,
-  addSandboxCommands,
-  addToolchainCommands,
-  addCompletionCommand,
-  addHelpCommand,
-];
+type AddCommands = (program: CliCommand, build: () => CliCommand) => void;
 
-export function buildProgram(): Command {
-  const program = new Command('zonewright');
+/** The top-level commands, under the headings and in the order of the help. */
+const COMMAND_GROUPS: Readonly<Record<string, readonly AddCommands[]>> = {
+  'Get started': [addStartCommand, addInitCommand, addContextCommands, addAwsCommands, addDoctorCommand],
+  'Manage zones': [addZoneCommands, addNodeCommands, addImageCommands, addEtcdCommands, addMigrateCommand],
+  'Deploy services': [addServiceCommands, addSecretCommands, addPkiCommands],
+  'Follow and control operations': [addOpCommands, addScheduleCommands, addDashboardCommand],
+  'Run the servers': [
+    addServerCommands,
+    addWorkersCommands,
+    addSlackCommands,
+    addNotifyCommands,
+    addMetricsCommands,
+  ],
+  'Test locally': [addSandboxCommands, addToolchainCommands],
+  'Shell and help': [addCompletionCommand, addHelpCommand],
+};
+
+const DESCRIPTION = [
+  'Operate self-managed Kubernetes clusters on AWS with Temporal workflows.',
+  'A zone is one Kubernetes cluster with its own VPC, DNS domain and machines.',
+  'Directors are its control-plane nodes, and borders are its edge nodes.',
+].join('\n');
+
+export function buildProgram(): CliCommand {
+  const program = new CliCommand('zonewright');
   program
-    .description('Durable operations of self-managed Kubernetes zones on AWS')
+    .description(DESCRIPTION)
     .version(project.version, '--version', 'print the version')
-    .showHelpAfterError('(--help says more)');
-  for (const add of NOUNS) add(program, buildProgram);
+    .showHelpAfterError('(use --help for usage)')
+    // Every command has options, so "[options]" in a list of commands would only take up space.
+    .configureHelp({
+      subcommandTerm: (command) => new Help().subcommandTerm(command).replace(' [options]', ''),
+    })
+    .example('start', 'Run the demo in a local sandbox')
+    .example('zone create zone.yaml', 'Create a zone')
+    .example('help service roll', 'Show the help of a command');
+  for (const [heading, group] of Object.entries(COMMAND_GROUPS)) {
+    program.commandsGroup(`${heading}:`);
+    for (const add of group) add(program, buildProgram);
+  }
   addDeprecatedSpellings(program);
-  for (const command of commandsOf(program)) settle(command);
+  for (const command of commandsOf(program)) applyCommonSettings(command);
   return program;
 }
 
-/** What holds for every command: machine-readable output, and errors that end in our exit codes. */
-function settle(command: Command): void {
+/** Adds `--json`, and makes commander throw instead of exit, so that `runCommand` chooses the exit code. */
+function applyCommonSettings(command: Command): void {
   command.exitOverride().helpCommand(false);
   command.option('--json', 'print one JSON document on stdout; progress goes to stderr');
 }

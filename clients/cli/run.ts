@@ -1,10 +1,10 @@
-/** Runs one command line: its words go to `output`, whatever went wrong becomes a line, a document and an exit code. */
+/** Runs one command line, and turns any error into a message, a JSON document and an exit code. */
 import { CommanderError, type Command } from 'commander';
 import { EXIT, type ExitCode } from '../../connections/errors.ts';
 import { reportError } from '../terminal/failures.ts';
 import { withOutput, type Output } from '../terminal/output.ts';
 
-/** The command and all below it. */
+/** The command and all its subcommands, recursively. */
 export const commandsOf = (command: Command): Command[] => [command, ...command.commands.flatMap(commandsOf)];
 
 export async function runCommand(
@@ -24,17 +24,17 @@ export async function runCommand(
     return Number(process.exitCode ?? 0) as ExitCode;
   } catch (error) {
     if (!(error instanceof CommanderError)) return reportError(error, output) as ExitCode;
-    // Help and version are no failures.
-    return error.exitCode === 0 ? EXIT.done : misused(error, output);
+    // Commander also throws after printing the help or the version.
+    return error.exitCode === 0 ? EXIT.done : reportUsageError(error, output);
   } finally {
     process.exitCode = before;
   }
 }
 
-/** Commander has told people already what was wrong. */
-function misused({ code, message }: CommanderError, output: Output): ExitCode {
-  const said = code === 'commander.help' ? 'The command is not complete' : message.replace(/^error: /, '');
-  const error = { type: 'UsageError', message: said, exitCode: EXIT.usage, causes: [] };
+/** Emits only the JSON document: commander has already printed the message. */
+function reportUsageError({ code, message }: CommanderError, output: Output): ExitCode {
+  const text = code === 'commander.help' ? 'Missing subcommand' : message.replace(/^error: /, '');
+  const error = { type: 'UsageError', message: text, exitCode: EXIT.usage, causes: [] };
   output.result({ format: 'error/1', error }, '');
   return EXIT.usage;
 }

@@ -1,11 +1,11 @@
-/** A command as a span of OpenTelemetry, which everything that it starts is part of. Loaded only where `isTraced()`. */
+/** Runs a command inside an OpenTelemetry span. Loaded only if tracing is enabled. */
 import type { Command } from 'commander';
 import type { ExitCode } from '../../connections/errors.ts';
 import { failed, inSpan, startTracing } from '../../connections/tracing.ts';
 
-/** Nobody waits for long at the end of a command since its spans are not received, milliseconds. */
-const PATIENCE_MS = '2000';
-/** What these start while they run has nothing to do with each other. */
+/** Export timeout in milliseconds, so that an unreachable collector delays the exit only briefly. */
+const EXPORT_TIMEOUT_MS = '2000';
+/** Long-running commands get no root span, because the requests that they serve are unrelated. */
 const SERVING = ['serve', 'dashboard'];
 
 export async function runTraced(
@@ -13,16 +13,16 @@ export async function runTraced(
   args: readonly string[],
   run: () => Promise<ExitCode>,
 ): Promise<ExitCode> {
-  process.env['OTEL_EXPORTER_OTLP_TIMEOUT'] ??= PATIENCE_MS;
+  process.env['OTEL_EXPORTER_OTLP_TIMEOUT'] ??= EXPORT_TIMEOUT_MS;
   const stop = await startTracing('zonewright');
   try {
     if (SERVING.some((verb) => args.includes(verb))) return await run();
     return await inSpan('zonewright', {}, async (span) => {
-      // Its name is that of the verb, without what it is told.
+      // Name the span after the command, without its arguments.
       program.hook('preAction', (_program, verb) => void span.updateName(pathOf(verb)));
       const code = await run();
       span.setAttribute('process.exit.code', code);
-      if (code !== 0) failed(span, `The command ended with ${code}`);
+      if (code !== 0) failed(span, `The command exited with ${code}`);
       return code;
     });
   } finally {

@@ -1,5 +1,6 @@
-/** `zonewright etcd`: back up a zone's etcd, prove backups, bring a zone back from one. */
-import { InvalidArgumentError, type Command } from 'commander';
+/** `zonewright etcd`: backs up a zone's etcd, and lists, pins, proves and restores its backups. */
+import { InvalidArgumentError } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
 import { redactUrls } from '../../../domain/text/url-credentials.ts';
 import { duration, megabytes, table, verb, type Output } from '../../terminal/output.ts';
@@ -14,27 +15,37 @@ interface BackUpOptions {
   readonly keepWeekly?: number;
 }
 
-export function addEtcdCommands(program: Command): void {
-  const etcd = program.command('etcd').description("backups of a zone's etcd: make, list, prove, restore");
+const ZONE = 'zone name';
+const BACKUP = 'backup name, a unique part of it, or "latest"';
+
+export function addEtcdCommands(program: CliCommand): void {
+  const etcd = program.command('etcd').description("back up and restore a zone's etcd");
   startsOperation(
     etcd
       .command('backup')
       .argument('<zone>', ZONE)
       .option(
         '--every <duration>',
-        'not now but at this interval, e.g. 1h: makes or changes a schedule',
+        'create or update a schedule with this interval instead of running now',
         parseDuration,
       )
-      .option('--keep-last <count>', 'backups that the zone keeps whatever their age, from now on', count)
-      .option('--keep-hourly <count>', 'hours that it keeps one of', count)
-      .option('--keep-daily <count>', 'days that it keeps one of', count)
-      .option('--keep-weekly <count>', 'weeks that it keeps one of', count)
-      .description('back up etcd, prove the backup by restoring it, and remove what no rule keeps'),
+      .option('--keep-last <count>', "set the zone's retention rule: recent backups to keep", count)
+      .option('--keep-hourly <count>', "set the zone's retention rule: hourly backups to keep", count)
+      .option('--keep-daily <count>', "set the zone's retention rule: daily backups to keep", count)
+      .option('--keep-weekly <count>', "set the zone's retention rule: weekly backups to keep", count)
+      .description('back up etcd, verify the backup by restoring it, and delete expired backups')
+      .example('etcd backup zone03', 'Back up now')
+      .example(
+        'etcd backup zone03 --every 1h --keep-daily 14',
+        'Back up hourly, and keep a daily backup for two weeks',
+      ),
     async (sources, zone: string, options: BackUpOptions) => {
       const { prepareEtcdBackup } = await import('../../requests/etcd-backup-restore.ts');
       const { keepLast: last, keepHourly: hourly, keepDaily: daily, keepWeekly: weekly, every } = options;
-      const said = Object.entries({ last, hourly, daily, weekly }).filter(([, value]) => value !== undefined);
-      return prepareEtcdBackup(sources, zone, { rules: Object.fromEntries(said), everyMs: every });
+      const rules = Object.entries({ last, hourly, daily, weekly }).filter(
+        ([, value]) => value !== undefined,
+      );
+      return prepareEtcdBackup(sources, zone, { rules: Object.fromEntries(rules), everyMs: every });
     },
   );
   addBackupCommands(etcd);
@@ -42,19 +53,22 @@ export function addEtcdCommands(program: Command): void {
     etcd
       .command('prove')
       .argument('<zone>', ZONE)
-      .argument('[backup]', 'name of a backup, an unmistakable part of it, or "latest"', 'latest')
-      .description('prove a backup again by restoring it into a scratch etcd'),
-    async (sources, zone: string, wanted: string) =>
-      (await import('../../requests/prove-backup.ts')).prepareProveBackup(sources, zone, wanted),
+      .argument('[backup]', BACKUP, 'latest')
+      .description('verify an existing backup by restoring it into a temporary etcd')
+      .example('etcd prove zone03'),
+    async (sources, zone: string, selector: string) =>
+      (await import('../../requests/prove-backup.ts')).prepareProveBackup(sources, zone, selector),
   );
   startsOperation(
     etcd
       .command('restore')
       .argument('<zone>', ZONE)
-      .argument('<backup>', 'a proven one: its name, an unmistakable part of it, or "latest"')
-      .description("bring a zone's etcd back from a proven backup, on a fresh director"),
-    async (sources, zone: string, wanted: string) =>
-      (await import('../../requests/etcd-restore.ts')).prepareEtcdRestore(sources, zone, wanted),
+      .argument('<backup>', BACKUP)
+      .description("restore a zone's etcd from a proven backup, on a new director")
+      .example('etcd restore zone03 latest --plan', 'Preview the restore')
+      .example('etcd restore zone03 latest', 'Restore the latest proven backup'),
+    async (sources, zone: string, selector: string) =>
+      (await import('../../requests/etcd-restore.ts')).prepareEtcdRestore(sources, zone, selector),
   );
 }
 
@@ -64,29 +78,27 @@ function count(text: string): number {
   throw new InvalidArgumentError('Expected a whole number from 0 to 10000.');
 }
 
-// `zonewright etcd backups|pin|unpin`: the backups of a zone, and which of them stay.
-
-const ZONE = 'e.g. zone03';
-const BACKUP = 'its name, an unmistakable part of it, or "latest"';
-
-function addBackupCommands(etcd: Command): void {
+function addBackupCommands(etcd: CliCommand): void {
   etcd
     .command('backups')
     .argument('<zone>', ZONE)
-    .description('backups of a zone: whether they are proven, and what keeps them')
+    .description("list a zone's backups, their verification state and the rules that keep them")
+    .example('etcd backups zone03')
     .action(verb(list));
   etcd
     .command('pin')
     .argument('<zone>', ZONE)
     .argument('<backup>', BACKUP)
     .addOption(reasonOption())
-    .description('keep a backup for good, whatever the rules say')
+    .description('exempt a backup from the retention rules')
+    .example('etcd pin zone03 latest --reason "before the upgrade"')
     .action(verb(pin));
   etcd
     .command('unpin')
     .argument('<zone>', ZONE)
     .argument('<backup>', BACKUP)
-    .description('leave a backup to the rules again')
+    .description('apply the retention rules to a pinned backup again')
+    .example('etcd unpin zone03 69300b96')
     .action(verb(unpin));
 }
 
@@ -101,18 +113,18 @@ async function list(output: Output, name: string): Promise<void> {
   const { zone } = await findZone(name, context);
   const [backups, retention] = await Promise.all([backupsOf(context, zone), retentionOf(context, zone)]);
   const { keep } = retentionAfterNext(backups, retention);
-  const stays = new Map(keep.map(({ backup, because }) => [backup, because.join(', ')]));
+  const keptBy = new Map(keep.map(({ backup, because }) => [backup, because.join(', ')]));
   const rows = backups.map((one) => [
-    ...columnsOf(one),
-    stays.get(one.backup) ?? 'nothing: the next proven one removes it',
+    ...backupColumns(one),
+    keptBy.get(one.backup) ?? 'no rule: deleted after the next proven backup',
   ]);
   const head = ['backup', 'state', 'revision', 'keys', 'size', 'age', 'proof (UTC)', 'kept by'];
   const text = [
-    rows.length > 0 ? table(head, rows) : `No backup of ${zone}`,
+    rows.length > 0 ? table(head, rows) : `${zone} has no backups`,
     '',
-    ...backups.flatMap(doubtsOf),
+    ...backups.flatMap(skippedChecks),
     ...backups.flatMap(({ unreadable = [] }) => unreadable),
-    `The zone keeps ${rulesText(retention.rules)}, and what is pinned`,
+    `Retention: ${rulesText(retention.rules)}, and all pinned backups`,
   ];
   output.result(
     { format: 'backups/1', zone, retention, backups: backups.map(withSnapshotHashes) },
@@ -120,7 +132,7 @@ async function list(output: Output, name: string): Promise<void> {
   );
 }
 
-const columnsOf = ({ backup, state, startedAt, snapshot, proofs }: Backup): string[] => [
+const backupColumns = ({ backup, state, startedAt, snapshot, proofs }: Backup): string[] => [
   backup,
   state,
   snapshot?.lastRevision ?? '',
@@ -130,30 +142,30 @@ const columnsOf = ({ backup, state, startedAt, snapshot, proofs }: Backup): stri
   proofs[0]?.endedAt.slice(0, 19) ?? '',
 ];
 
-/** Why one is proven in part only. */
-const doubtsOf = ({ backup, state, proofs }: Backup): string[] =>
+/** The checks that were skipped for a partly proven backup. */
+const skippedChecks = ({ backup, state, proofs }: Backup): string[] =>
   state === 'partly proven'
     ? (proofs[0]?.checks ?? [])
         .filter(({ outcome }) => outcome === 'not compared')
         .map(({ check, text }) => `${backup}: ${check} not compared: ${text}`)
     : [];
 
-async function pin(output: Output, name: string, wanted: string, { reason }: { reason: string }) {
+async function pin(output: Output, name: string, selector: string, { reason }: { reason: string }) {
   const { pinBackup } = await import('../../etcd/pins.ts');
   const { actor } = await import('../../operations/actor.ts');
   const who = { actor: actor(), reason: redactUrls(reason), at: new Date().toISOString() };
-  const { zone, backup } = await pinBackup(name, wanted, who);
+  const { zone, backup } = await pinBackup(name, selector, who);
   output.result(
     { format: 'pinned-backup/1', zone, backup, pinned: true },
-    `${backup} stays until "zonewright etcd unpin ${zone} ${backup}"`,
+    `${backup} is pinned until you run "zonewright etcd unpin ${zone} ${backup}"`,
   );
 }
 
-async function unpin(output: Output, name: string, wanted: string) {
+async function unpin(output: Output, name: string, selector: string) {
   const { unpinBackup } = await import('../../etcd/pins.ts');
-  const { zone, backup } = await unpinBackup(name, wanted);
+  const { zone, backup } = await unpinBackup(name, selector);
   output.result(
     { format: 'pinned-backup/1', zone, backup, pinned: false },
-    `${backup} is left to the rules: "zonewright etcd backups ${zone}"`,
+    `${backup} is unpinned; "zonewright etcd backups ${zone}" shows whether a retention rule keeps it`,
   );
 }

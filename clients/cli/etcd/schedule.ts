@@ -1,5 +1,5 @@
-/** `zonewright schedule`: operations that begin by themselves. */
-import type { Command } from 'commander';
+/** `zonewright schedule`: manages the Temporal schedules that start recurring operations. */
+import type { CliCommand } from '../shared/command.ts';
 import type { ExitCode } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import type { ScheduleDetails, ScheduleSummary } from '../../../domain/schedules.ts';
@@ -9,17 +9,18 @@ import { confirm } from '../../terminal/confirm.ts';
 import { duration, table, verb, type Output } from '../../terminal/output.ts';
 import { reasonOption, withFollowOptions } from '../shared/operation-options.ts';
 
-const ID = 'as "schedule list" shows it';
+const ID = 'schedule id, from "schedule list"';
 
-export function addScheduleCommands(program: Command): void {
+export function addScheduleCommands(program: CliCommand): void {
   const schedule = program
     .command('schedule')
-    .description('operations that begin by themselves; "etcd backup --every" makes one');
-  schedule.command('list').description('all of them').action(verb(list));
+    .description('manage recurring operations, which are created with --every');
+  schedule.command('list').description('list schedules').example('schedule list').action(verb(list));
   schedule
     .command('show')
     .argument('<schedule>', ID)
-    .description('what it starts, when, and what became of what it started')
+    .description("show a schedule's interval, next run and recent operations")
+    .example('schedule show backup-zone03')
     .action(verb(show));
   for (const [name, paused] of [
     ['pause', true],
@@ -29,22 +30,29 @@ export function addScheduleCommands(program: Command): void {
       .command(name)
       .argument('<schedule>', ID)
       .addOption(reasonOption())
-      .description(paused ? 'start nothing until it is resumed' : 'go on starting operations')
-      .action(verb((output, id: string, { reason }: { reason: string }) => hold(output, id, paused, reason)));
+      .description(paused ? 'pause a schedule' : 'resume a paused schedule')
+      .example(`schedule ${name} backup-zone03 --reason maintenance`)
+      .action(
+        verb((output, id: string, { reason }: { reason: string }) =>
+          pauseOrResume(output, id, paused, reason),
+        ),
+      );
   }
   withFollowOptions(schedule.command('trigger').argument('<schedule>', ID))
-    .option('--detach', 'return the id of the operation at once')
-    .description('start its operation now, also while it is paused')
+    .option('--detach', 'print the operation id and return without waiting')
+    .description("start a schedule's operation now, even if the schedule is paused")
+    .example('schedule trigger backup-zone03')
     .action(verb(trigger));
   schedule
     .command('rm')
     .argument('<schedule>', ID)
-    .option('--yes', 'do not ask')
-    .description('remove it; what it started goes on')
+    .option('--yes', 'do not ask for confirmation')
+    .description('delete a schedule; operations that it already started keep running')
+    .example('schedule rm backup-zone03')
     .action(verb(remove));
 }
 
-const when = (iso: string | null | undefined): string => iso?.slice(0, 19) ?? '';
+const timeText = (iso: string | null | undefined): string => iso?.slice(0, 19) ?? '';
 
 async function list(output: Output): Promise<void> {
   const { listSchedules } = await import('../../operations/read-schedules.ts');
@@ -54,11 +62,11 @@ async function list(output: Output): Promise<void> {
     type,
     zone,
     duration(everyMs),
-    paused ? 'paused' : when(next),
-    when(recent[0]?.at),
+    paused ? 'paused' : timeText(next),
+    timeText(recent[0]?.at),
   ]);
   const head = ['id', 'type', 'zone', 'every', 'next (UTC)', 'last (UTC)'];
-  output.result({ format: 'schedules/1', schedules }, rows.length > 0 ? table(head, rows) : 'No schedule');
+  output.result({ format: 'schedules/1', schedules }, rows.length > 0 ? table(head, rows) : 'No schedules');
 }
 
 async function show(output: Output, id: string): Promise<void> {
@@ -72,26 +80,26 @@ function detailsText(details: ScheduleDetails): string {
   const lines = [
     `${id}: ${type} of ${zone}, every ${duration(everyMs)}`,
     stateText(details),
-    `started ${taken}; skipped ${skipped} while another was at work; missed ${missed}`,
-    ...running.map((operation) => `at work: ${operation}`),
+    `started ${taken}; skipped ${skipped} because the previous run was still open; missed ${missed}`,
+    ...running.map((operation) => `running: ${operation}`),
   ];
   if (note !== '') lines.push(`note: ${printable(note)}`);
-  const rows = recent.map(({ operation, at }) => [operation, when(at)]);
+  const rows = recent.map(({ operation, at }) => [operation, timeText(at)]);
   return rows.length === 0
     ? lines.join('\n')
     : `${lines.join('\n')}\n\n${table(['operation', 'started (UTC)'], rows)}`;
 }
 
 const stateText = ({ paused, next }: ScheduleSummary): string =>
-  paused ? 'paused' : `next at ${when(next)} UTC`;
+  paused ? 'paused' : `next at ${timeText(next)} UTC`;
 
-async function hold(output: Output, id: string, paused: boolean, reason: string): Promise<void> {
+async function pauseOrResume(output: Output, id: string, paused: boolean, reason: string): Promise<void> {
   const { setPaused } = await import('../../schedules/control-schedule.ts');
   const { keepSchedule } = await import('../../schedules/kept-schedules.ts');
   await withTemporal(async ({ client, context }) =>
     keepSchedule(context, await setPaused(client, id, paused, reason)),
   );
-  output.result({ format: 'held-schedule/1', id, paused }, `${id} ${paused ? 'is paused' : 'goes on'}`);
+  output.result({ format: 'held-schedule/1', id, paused }, `${id} ${paused ? 'is paused' : 'is resumed'}`);
 }
 
 interface TriggerOptions {

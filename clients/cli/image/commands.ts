@@ -1,5 +1,6 @@
-/** `zonewright image`: bake images from recipes, look at them, remove them. */
-import { InvalidArgumentError, type Command } from 'commander';
+/** `zonewright image`: bakes machine images from recipes, and lists and deletes them. */
+import { InvalidArgumentError } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { DEFAULT_KUBERNETES } from '../../../domain/zone/spec/versions.ts';
 import type { BakedImage } from '../../images/catalog.ts';
@@ -8,8 +9,8 @@ import { confirm } from '../../terminal/confirm.ts';
 import { table, verb, type Output } from '../../terminal/output.ts';
 import { startsOperation } from '../shared/operation-command.ts';
 
-export function addImageCommands(program: Command): void {
-  const image = program.command('image').description('machine images: bake, look, remove');
+export function addImageCommands(program: CliCommand): void {
+  const image = program.command('image').description('bake, list and delete machine images (AMIs)');
   addBakeCommand(image);
   addListCommand(image);
   addShowCommand(image);
@@ -17,28 +18,34 @@ export function addImageCommands(program: Command): void {
   addCollectCommand(image);
 }
 
-const addBakeCommand = (image: Command): Command =>
+const addBakeCommand = (image: CliCommand): CliCommand =>
   startsOperation(
     image
       .command('bake')
       .argument('<recipe-folder>', 'a folder with a recipe.yaml, or builtin:zone')
       .option(
         '--kubernetes <version>',
-        `version of Kubernetes (default: the recipe's, or ${DEFAULT_KUBERNETES})`,
+        `Kubernetes version (default: the recipe's, or ${DEFAULT_KUBERNETES})`,
       )
-      .option('--log', 'also print what the machines of the bake write')
-      .option('--source <image>', 'id or name of the AMI for recipes that name none')
-      .option('--instance-type <type>', "of the builder, in place of the recipe's")
-      .option('--availability-zone <name>', 'of the builder; without it any that has the type')
-      .description('bake an image from a recipe; the same content is baked once'),
-    async (sources, folder: string, wishes: BakeOptions) =>
-      (await import('../../requests/bake-ami.ts')).prepareBakeAmi(sources, folder, wishes),
+      .option('--log', "also print the logs of the bake's instances")
+      .option('--source <image>', 'id or name of the source AMI, if the recipe specifies none')
+      .option('--instance-type <type>', "instance type of the builder (default: the recipe's)")
+      .option(
+        '--availability-zone <name>',
+        'availability zone of the builder (default: any that offers the instance type)',
+      )
+      .description('bake an AMI from a recipe, or reuse an existing AMI with the same content')
+      .example('image bake builtin:zone', 'Bake the standard image for zone machines')
+      .example('image bake ./my-recipe --log', 'Bake your own recipe and follow the build log'),
+    async (sources, folder: string, options: BakeOptions) =>
+      (await import('../../requests/bake-ami.ts')).prepareBakeAmi(sources, folder, options),
   );
 
-function addListCommand(image: Command): void {
+function addListCommand(image: CliCommand): void {
   image
     .command('list')
-    .description('images that were baked in this account')
+    .description('list the images baked in this AWS account')
+    .example('image list')
     .action(
       verb(async (output) => {
         const { loadContext } = await import('../../../connections/contexts.ts');
@@ -54,19 +61,20 @@ function addListCommand(image: Command): void {
           bake,
         ]);
         const head = ['id', 'recipe', 'verified', 'state', 'created (UTC)', 'bake'];
-        output.result({ format: 'images/1', images }, rows.length > 0 ? table(head, rows) : 'No image yet');
+        output.result({ format: 'images/1', images }, rows.length > 0 ? table(head, rows) : 'No images');
       }),
     );
 }
 
-function addShowCommand(image: Command): void {
+function addShowCommand(image: CliCommand): void {
   image
     .command('show')
-    .argument('<id-or-name>')
-    .description('what an image was made of and what uses it')
+    .argument('<id-or-name>', 'AMI id or name')
+    .description('show how an image was built and what uses it')
+    .example('image show ami-0123456789abcdef0')
     .action(
       verb(async (output, idOrName: string) => {
-        const [found] = await withUsers([idOrName]);
+        const [found] = await findImagesWithUsers([idOrName]);
         if (found === undefined) return;
         const { users, ...shown } = found;
         const lines = Object.entries(shown).map(([key, value]) => `${key.padEnd(14)}${String(value)}`);
@@ -78,11 +86,9 @@ function addShowCommand(image: Command): void {
     );
 }
 
-// `zonewright image rm` and `gc`: images that nothing uses.
-
-/** The images of these ids or names, or all, each with what uses it. */
-async function withUsers(
-  wanted?: readonly string[],
+/** Finds the given images (default: all) and the zones and instances that use each. */
+async function findImagesWithUsers(
+  idsOrNames?: readonly string[],
 ): Promise<(BakedImage & { readonly users: readonly string[] })[]> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
@@ -91,27 +97,28 @@ async function withUsers(
   const context = loadContext();
   return withAws(context, async (aws) => {
     const images =
-      wanted === undefined
+      idsOrNames === undefined
         ? await listImages(aws)
-        : await Promise.all(wanted.map((one) => findImage(aws, one)));
+        : await Promise.all(idsOrNames.map((one) => findImage(aws, one)));
     const manifests = await listManifests(aws, context.store.bucket);
     return Promise.all(images.map(async (one) => ({ ...one, users: await usersOf(aws, one, manifests) })));
   });
 }
 
-function addRemoveCommand(image: Command): void {
+function addRemoveCommand(image: CliCommand): void {
   image
     .command('rm')
-    .argument('<id-or-name...>')
-    .option('--yes', 'do not ask')
-    .description('remove images with their snapshots; those in use are refused')
+    .argument('<id-or-name...>', 'AMI ids or names')
+    .option('--yes', 'do not ask for confirmation')
+    .description('delete unused images and their snapshots')
+    .example('image rm ami-0123456789abcdef0')
     .action(
-      verb(async (output, wanted: string[], { yes }: { yes?: boolean }) => {
-        const images = await withUsers(wanted);
+      verb(async (output, idsOrNames: string[], { yes }: { yes?: boolean }) => {
+        const images = await findImagesWithUsers(idsOrNames);
         const used = images.find(({ users }) => users.length > 0);
         if (used !== undefined) {
           const message = `Cannot remove image "${used.id}": it is used by ${used.users.join(', ')}`;
-          throw new ClientError(EXIT.refused, message, { expectation: 'an image that nothing uses' });
+          throw new ClientError(EXIT.refused, message, { expectation: 'an image that is not in use' });
         }
         await removeAll(output, images, yes);
       }),
@@ -124,17 +131,18 @@ interface CollectOptions {
   readonly yes?: boolean;
 }
 
-function addCollectCommand(image: Command): void {
+function addCollectCommand(image: CliCommand): void {
   image
     .command('gc')
-    .option('--keep <count>', 'verified images of each recipe to keep', count, 2)
-    .option('--plan', 'say what would be removed; remove nothing')
-    .option('--yes', 'do not ask')
-    .description('remove images that are old or were never verified, and that nothing uses')
+    .option('--keep <count>', 'number of verified images to keep per recipe', count, 2)
+    .option('--plan', 'list the images that would be deleted, and delete nothing')
+    .option('--yes', 'do not ask for confirmation')
+    .description('delete unused images that are old or were never verified')
+    .example('image gc --keep 1 --plan', 'Preview the cleanup')
     .action(
       verb(async (output, { keep, plan, yes }: CollectOptions) => {
         const { garbage } = await import('../../images/catalog.ts');
-        const images = await withUsers();
+        const images = await findImagesWithUsers();
         const old = new Set(garbage(images, keep).map(({ id }) => id));
         const unused = images.filter(({ id, users }) => old.has(id) && users.length === 0);
         if (plan === true || unused.length === 0) {

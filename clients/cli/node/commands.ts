@@ -1,5 +1,5 @@
-/** `zonewright node`: join machines to a zone, look at them, label, replace and remove them. */
-import type { Command } from 'commander';
+/** `zonewright node`: joins, lists, labels, replaces and removes a zone's machines. */
+import type { CliCommand } from '../shared/command.ts';
 import type { ScriptOptions } from '../../requests/join-script.ts';
 import type { JoinOptions } from '../../requests/node-join.ts';
 import type { RemoveOptions } from '../../requests/node-remove.ts';
@@ -10,40 +10,56 @@ import { wholeNumber } from '../shared/numbers.ts';
 import { startsOperation } from '../shared/operation-command.ts';
 import { parseDuration } from '../shared/operation-options.ts';
 
-export function addNodeCommands(program: Command): void {
-  const node = program.command('node').description('nodes of a zone: join, look, label, replace, remove');
+const NODE = 'machine name (e.g. worker-2), instance id or Kubernetes node name';
+const MACHINE = 'name of the new machine, e.g. worker-2 (default: the lowest free number)';
+const FORCE = 'also delete pods that have no controller';
+const DRAIN_DEADLINE = 'ask what to do if the drain takes longer than this (default: 15m)';
+
+export function addNodeCommands(program: CliCommand): void {
+  const node = program.command('node').description("add, list, label, replace and remove a zone's nodes");
 
   startsOperation(
     node
       .command('join')
-      .argument('<zone>', 'e.g. zone03')
-      .option('--role <role>', 'worker, director or border', 'worker')
-      .option('--pool <number>', "place of the workers' pool in the zone file, from 0", wholeNumber)
-      .option('--machine <name>', 'which slot, e.g. worker-2; the lowest free one without it')
-      .option('--count <number>', 'how many, one after the other', wholeNumber, 1)
-      .description('join machines to a zone'),
-    async (sources, zone: string, wish: JoinOptions) =>
-      (await import('../../requests/node-join.ts')).prepareNodeJoins(sources, zone, wish),
+      .argument('<zone>', 'zone name')
+      .option('--role <role>', 'worker, director (control plane) or border (edge)', 'worker')
+      .option(
+        '--pool <number>',
+        'index of the worker pool in the zone file, from 0 (required if there are several)',
+        wholeNumber,
+      )
+      .option('--machine <name>', MACHINE)
+      .option('--count <number>', 'number of machines to join, one at a time', wholeNumber, 1)
+      .description('launch EC2 instances and join them to a zone')
+      .example('node join zone03 --count 2', 'Add two worker nodes')
+      .example('node join zone03 --role director', 'Add a control-plane node'),
+    async (sources, zone: string, options: JoinOptions) =>
+      (await import('../../requests/node-join.ts')).prepareNodeJoins(sources, zone, options),
   );
 
   startsOperation(
     node
       .command('join-script')
-      .argument('<zone>', 'e.g. zone03; created with "hosts"')
-      .option('--address <address>', 'of the host; needed')
-      .option('--via <id>', 'gateway or interface by which the VPC reaches it: tgw-…, vgw-…, eni-…; needed')
-      .option('--out <folder>', 'for the script; join-<zone>-<machine> without it')
-      .option('--expires <duration>', 'how long its token is good; 30m without it', parseDuration)
-      .option('--machine <name>', 'which slot, e.g. worker-2; the lowest free one without it')
-      .description('write a script that joins a host which is not EC2, and wait for it'),
-    async (sources, zone: string, wish: ScriptOptions) =>
-      (await import('../../requests/join-script.ts')).prepareJoinScript(sources, zone, wish),
+      .argument('<zone>', 'name of a zone whose zone file has "hosts"')
+      .option('--address <address>', 'IP address of the host (required)')
+      .option(
+        '--via <id>',
+        'gateway or interface that routes from the VPC to the host: tgw-…, vgw-… or eni-… (required)',
+      )
+      .option('--out <folder>', 'folder to write the script to (default: join-<zone>-<machine>)')
+      .option('--expires <duration>', 'lifetime of the join token (default: 30m)', parseDuration)
+      .option('--machine <name>', MACHINE)
+      .description('write a join script for a host outside EC2, and wait for the host to join')
+      .example('node join-script zone03 --address 192.168.10.5 --via tgw-0123456789abcdef0'),
+    async (sources, zone: string, options: ScriptOptions) =>
+      (await import('../../requests/join-script.ts')).prepareJoinScript(sources, zone, options),
   );
 
   node
     .command('list')
-    .argument('<zone>', 'e.g. zone03')
-    .description('machines of a zone, and how Kubernetes finds them')
+    .argument('<zone>', 'zone name')
+    .description("list a zone's machines with their EC2 and Kubernetes status")
+    .example('node list zone03')
     .action(verb(list));
 
   addNodeLogs(node);
@@ -51,10 +67,11 @@ export function addNodeCommands(program: Command): void {
   startsOperation(
     node
       .command('label')
-      .argument('<zone>', 'e.g. zone03')
-      .argument('<node>', 'its name, its instance or its node, e.g. worker-2')
-      .argument('<labels...>', 'key=value to set one, key- to take it away')
-      .description('change labels of a node, also the groups that it is in'),
+      .argument('<zone>', 'zone name')
+      .argument('<node>', NODE)
+      .argument('<labels...>', 'key=value to set a label, key- to remove it')
+      .description("change a node's labels, including its scheduling groups")
+      .example('node label zone03 worker-1 example.com/disk=ssd example.com/old-'),
     async (sources, zone: string, name: string, labels: readonly string[]) =>
       (await import('../../requests/label-node.ts')).prepareLabelNode(sources, zone, name, labels),
   );
@@ -62,27 +79,33 @@ export function addNodeCommands(program: Command): void {
   startsOperation(
     node
       .command('remove')
-      .argument('<zone>', 'e.g. zone03')
-      .argument('<node>', 'its name, its instance or its node, e.g. worker-2')
-      .option('--force', 'delete pods, too, that nobody makes anew elsewhere')
-      .option('--last', 'also when it is the last of its role')
-      .option('--drain-deadline <duration>', 'ask when pods have not left by then', parseDuration)
-      .description('drain a node and remove its machine'),
-    async (sources, zone: string, name: string, wish: RemoveOptions) =>
-      (await import('../../requests/node-remove.ts')).prepareNodeRemove(sources, zone, name, wish),
+      .argument('<zone>', 'zone name')
+      .argument('<node>', NODE)
+      .option('--force', FORCE)
+      .option('--last', 'allow removing the last machine of its role')
+      .option('--drain-deadline <duration>', DRAIN_DEADLINE, parseDuration)
+      .description('drain a node and terminate its machine')
+      .example('node remove zone03 worker-2'),
+    async (sources, zone: string, name: string, options: RemoveOptions) =>
+      (await import('../../requests/node-remove.ts')).prepareNodeRemove(sources, zone, name, options),
   );
 
   startsOperation(
     node
       .command('replace')
-      .argument('<zone>', 'e.g. zone03')
-      .argument('<node>', 'its name, its instance or its node, e.g. worker-2')
-      .option('--pool <number>', "place of the workers' pool in the zone file, from 0", wholeNumber)
-      .option('--force', 'delete pods, too, that nobody makes anew elsewhere')
-      .option('--drain-deadline <duration>', 'ask when pods have not left by then', parseDuration)
-      .description('join a node, then remove the one whose place it takes'),
-    async (sources, zone: string, name: string, wish: ReplaceOptions) =>
-      (await import('../../requests/node-replace.ts')).prepareNodeReplace(sources, zone, name, wish),
+      .argument('<zone>', 'zone name')
+      .argument('<node>', NODE)
+      .option(
+        '--pool <number>',
+        "index of the worker pool in the zone file, from 0 (default: the old node's pool)",
+        wholeNumber,
+      )
+      .option('--force', FORCE)
+      .option('--drain-deadline <duration>', DRAIN_DEADLINE, parseDuration)
+      .description('join a new node, then drain and remove the old one')
+      .example('node replace zone03 worker-2'),
+    async (sources, zone: string, name: string, options: ReplaceOptions) =>
+      (await import('../../requests/node-replace.ts')).prepareNodeReplace(sources, zone, name, options),
   );
 }
 
@@ -94,11 +117,11 @@ async function list(output: Output, zone: string): Promise<void> {
   const { machinesTable, unseenLines } = await import('../../terminal/zone.ts');
   const context = loadContext();
   const manifest = await findZone(zone, context);
-  const looking = new Looking();
-  const { machines } = await lookAtMachines(context, manifest, looking);
-  const { unseen } = looking;
+  const reader = new Looking();
+  const { machines } = await lookAtMachines(context, manifest, reader);
+  const { unseen } = reader;
   output.result(
     { format: 'machines/1', zone: manifest.zone, machines, unseen },
-    [machines.length > 0 ? machinesTable(machines) : 'No machine', ...unseenLines(unseen)].join('\n'),
+    [machines.length > 0 ? machinesTable(machines) : 'No machines', ...unseenLines(unseen)].join('\n'),
   );
 }

@@ -1,5 +1,5 @@
-/** `zonewright op`: look at operations, answer their questions, hold or end them. */
-import type { Command } from 'commander';
+/** `zonewright op`: inspects and controls operations. This file holds the group, `op clean-up` and `op explain`. */
+import type { CliCommand } from '../shared/command.ts';
 import { withTemporal, type Session } from '../../../connections/session.ts';
 import type { Explained } from '../../operations/explain.ts';
 import { verb } from '../../terminal/output.ts';
@@ -9,8 +9,8 @@ import { addShowCommand } from './show.ts';
 import { parseDuration } from '../shared/operation-options.ts';
 import { startsOperation } from '../shared/operation-command.ts';
 
-export function addOpCommands(program: Command): void {
-  const op = program.command('op').description('operations: look, decide, pause, abort');
+export function addOpCommands(program: CliCommand): void {
+  const op = program.command('op').description('inspect, approve, pause and abort operations');
   addListCommands(op);
   addShowCommand(op);
   addExplainCommand(op);
@@ -20,23 +20,28 @@ export function addOpCommands(program: Command): void {
   addCleanUpCommand(op);
 }
 
-const addCleanUpCommand = (op: Command): Command =>
+const addCleanUpCommand = (op: CliCommand): CliCommand =>
   startsOperation(
     op
       .command('clean-up')
-      .option('--remove', 'remove what is found, instead of only naming it')
-      .option('--every <duration>', 'not now but at this interval, e.g. 24h: makes a schedule', parseDuration)
-      .description('find what operations left that were terminated, and write the records that they owe'),
+      .option('--remove', 'delete the leftover resources (default: only list them)')
+      .option(
+        '--every <duration>',
+        'create or update a schedule with this interval instead of running now',
+        parseDuration,
+      )
+      .description('find resources left by terminated operations, and write their missing records')
+      .example('op clean-up', 'List the leftovers')
+      .example('op clean-up --remove --every 24h', 'Delete leftovers once a day'),
     async (sources, { remove = false }: { remove?: boolean }) =>
       (await import('../../requests/clean-up.ts')).prepareCleanUp(sources, remove),
   );
 
-// `zonewright op explain`: why an operation waits.
-
-function addExplainCommand(op: Command): void {
+function addExplainCommand(op: CliCommand): void {
   op.command('explain')
-    .argument('<run>', 'an operation, or one run of it')
-    .description('why it waits, until when, what happens then and what you can do')
+    .argument('<run>', 'operation id, optionally with a run suffix')
+    .description('explain what an operation is waiting for, its deadline, and what you can do')
+    .example('op explain roll-zone03-web')
     .action(
       verb(async (output, id: string) => {
         const { explainText } = await import('../../terminal/explanation.ts');
@@ -46,7 +51,7 @@ function addExplainCommand(op: Command): void {
     );
 }
 
-/** What Temporal has forgotten is explained by its record. */
+/** Falls back to the operation's record in the zone store once Temporal has deleted its history. */
 async function explain(session: Session, id: string): Promise<Explained> {
   const { explainOperation } = await import('../../operations/explain.ts');
   const { orRecord } = await import('../../operations/history.ts');

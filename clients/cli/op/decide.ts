@@ -1,5 +1,6 @@
-/** `zonewright op decide`, `pause`, `resume`, `abort`: telling an operation what to do. */
-import type { Command, CommandOptions } from 'commander';
+/** `zonewright op decide`, `pause`, `resume` and `abort`: commands that control a running operation. */
+import type { CommandOptions } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import type { Explanation } from '../../../domain/explain.ts';
@@ -10,7 +11,7 @@ import { confirm } from '../../terminal/confirm.ts';
 import { verb, type Output } from '../../terminal/output.ts';
 import { reasonOption } from '../shared/operation-options.ts';
 
-/** Choices that have a verb of their own. */
+/** Choices that have their own command. */
 const SHORTHANDS = ['approve', 'reject', 'retry'] as const;
 
 interface DecideOptions {
@@ -18,9 +19,15 @@ interface DecideOptions {
   readonly reason: string;
 }
 
-export function addDecideCommands(op: Command): void {
-  withQuestion(op.command('decide').argument('<operation>').argument('<choice>'))
-    .description('answer the question that an operation asks')
+export function addDecideCommands(op: CliCommand): void {
+  withQuestion(
+    op
+      .command('decide')
+      .argument('<operation>', 'operation id')
+      .argument('<choice>', 'one of the choices that "op explain" lists'),
+  )
+    .description("answer an operation's open question")
+    .example('op decide roll-zone03-web roll-back --reason "bad image"')
     .action(
       verb((output, id: string, choice: string, options: DecideOptions) =>
         decide(output, id, choice, options),
@@ -30,14 +37,15 @@ export function addDecideCommands(op: Command): void {
 }
 
 /** Adds `op <choice> <operation>`, short for `op decide <operation> <choice>`. */
-export const addChoiceCommand = (op: Command, choice: string, settings: CommandOptions = {}): Command =>
-  withQuestion(op.command(choice, settings).argument('<operation>'))
-    .description(`decide ${choice}`)
+export const addChoiceCommand = (op: CliCommand, choice: string, settings: CommandOptions = {}): CliCommand =>
+  withQuestion(op.command(choice, settings).argument('<operation>', 'operation id'))
+    .description(`answer an operation's open question with "${choice}"`)
+    .example(`op ${choice} roll-zone03-web`)
     .action(verb((output, id: string, options: DecideOptions) => decide(output, id, choice, options)));
 
-const withQuestion = (command: Command): Command =>
+const withQuestion = (command: CliCommand): CliCommand =>
   command
-    .option('--question <id>', 'the question that is answered; by default the open one')
+    .option('--question <id>', 'id of the question to answer (default: the open question)')
     .addOption(reasonOption());
 
 async function decide(output: Output, id: string, choice: string, options: DecideOptions): Promise<void> {
@@ -51,42 +59,46 @@ async function decide(output: Output, id: string, choice: string, options: Decid
   });
 }
 
-/** @throws {ClientError} when there is none, saying who has answered the last one */
+/** @throws {ClientError} if no open question offers this choice */
 function openQuestion({ operation, state, question, decisions }: Explanation, choice: string): string {
   if (question?.choices.includes(choice)) return question.id;
   if (question !== undefined) {
     throw new ClientError(
       EXIT.usage,
-      `Cannot decide "${choice}" of "${operation}": it asks "${question.text}"`,
+      `Cannot decide "${choice}" for "${operation}": it asks "${question.text}"`,
       {
         expectation: `one of ${question.choices.join(', ')}`,
       },
     );
   }
   const last = decisions.at(-1);
-  const ended = hasEnded(state) ? `it has ended (${state})` : 'it asks nothing now';
+  const ended = hasEnded(state) ? `it has ended (${state})` : 'it has no open question';
   const by =
     last === undefined ? '' : `; ${personName(last)} decided "${last.choice}" at ${moment(last.at)} UTC`;
-  throw new ClientError(EXIT.refused, `Cannot decide "${choice}" of "${operation}": ${ended}${by}`);
+  throw new ClientError(EXIT.refused, `Cannot decide "${choice}" for "${operation}": ${ended}${by}`);
 }
 
-export function addControlCommand(op: Command, control: 'pause' | 'resume'): void {
+export function addControlCommand(op: CliCommand, control: 'pause' | 'resume'): void {
   op.command(control)
-    .argument('<operation>')
-    .description(control === 'pause' ? 'hold it before its next step' : 'let it go on')
+    .argument('<operation>', 'operation id')
+    .description(
+      control === 'pause' ? 'pause an operation before its next step' : 'resume a paused operation',
+    )
+    .example(`op ${control} roll-zone03-web`)
     .addOption(reasonOption())
     .action(verb((output, id: string, { reason }: { reason: string }) => send(output, id, control, reason)));
 }
 
-export function addAbortCommand(op: Command): void {
+export function addAbortCommand(op: CliCommand): void {
   op.command('abort')
-    .argument('<operation>')
-    .description('end it and undo what it did')
-    .option('--yes', 'do not ask')
+    .argument('<operation>', 'operation id')
+    .description('stop an operation and undo its changes')
+    .example('op abort roll-zone03-web --reason "wrong version"')
+    .option('--yes', 'do not ask for confirmation')
     .addOption(reasonOption())
     .action(
       verb(async (output, id: string, { reason, yes }: { reason: string; yes?: boolean }) => {
-        await confirm(output, { question: `Abort "${id}" and undo what it did?`, yes });
+        await confirm(output, { question: `Abort "${id}" and undo its changes?`, yes });
         await send(output, id, 'abort', reason);
       }),
     );

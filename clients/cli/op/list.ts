@@ -1,5 +1,6 @@
-/** `zonewright op list` and `op export`: what is at work, and what has been. */
-import { InvalidArgumentError, Option, type Command } from 'commander';
+/** `zonewright op list` and `op export`: list running and finished operations. */
+import { InvalidArgumentError, Option } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { withTemporal, type Session } from '../../../connections/session.ts';
 import { OPEN_STATES, OUTCOMES } from '../../../domain/operations/states.ts';
@@ -12,33 +13,43 @@ import { table, verb, type Output } from '../../terminal/output.ts';
 import { whole } from '../shared/numbers.ts';
 import { nameOf, took } from './show.ts';
 
-export function addListCommands(op: Command): void {
+export function addListCommands(op: CliCommand): void {
   withFilter(op.command('list'))
-    .description('operations that are open; those that have ended with --all, --outcome, --since or --until')
-    .option('--all', 'also those that have ended')
+    .description('list open operations; --all, --outcome, --since and --until include finished ones')
+    .example('op list --state blocked', 'Find blocked operations')
+    .example('op list --zone zone03 --outcome failed --since 7d', "List last week's failures in one zone")
+    .option('--all', 'include finished operations')
     .addOption(
-      new Option('--state <state>', 'open ones in this state only').choices(OPEN_STATES).conflicts('outcome'),
+      new Option('--state <state>', 'only open operations in this state')
+        .choices(OPEN_STATES)
+        .conflicts('outcome'),
     )
-    .option('--limit <count>', 'at most so many', whole(1, undefined, 'a whole number above 0'), 50)
+    .option(
+      '--limit <count>',
+      'maximum number of operations',
+      whole(1, undefined, 'a whole number above 0'),
+      50,
+    )
     .action(
       verb(async (output, filter: OperationFilter) => {
-        await mustBeZone(filter.zone);
+        await checkZoneName(filter.zone);
         const operations = await withTemporal((session) => list(session, output, filter));
-        const documents = operations.map(({ said: _said, ...one }) => one);
+        const documents = operations.map(({ said: _explanation, ...one }) => one);
         const rows = operations.map(rowOf);
         output.result(
           { format: 'operations/1', operations: documents },
-          rows.length > 0 ? table(HEAD, rows) : none(filter),
+          rows.length > 0 ? table(HEAD, rows) : emptyListText(filter),
         );
       }),
     );
 
   withFilter(op.command('export'))
-    .description('every operation with its record (input, decisions, steps, outcome), as JSON lines')
+    .description('export operations with their input, decisions, steps and outcome as JSON lines')
+    .example('op export --zone zone03 --since 30d')
     .action(
       verb(async (_output, filter: OperationFilter) => {
-        await mustBeZone(filter.zone);
-        await mustBeType(filter.type);
+        await checkZoneName(filter.zone);
+        await checkOperationType(filter.type);
         const { exportOperations } = await import('../../operations/history.ts');
         const all = { ...filter, all: true, limit: Infinity };
         await withTemporal((session) =>
@@ -48,21 +59,25 @@ export function addListCommands(op: Command): void {
     );
 }
 
-const withFilter = (command: Command): Command =>
+const withFilter = (command: CliCommand): CliCommand =>
   command
-    .option('--zone <zone>', 'of this zone only')
-    .option('--type <type>', 'of this type only, e.g. CreateZone')
-    .option('--actor <actor>', 'started by this person or schedule only')
-    .addOption(new Option('--outcome <outcome>', 'only those that have ended so').choices(OUTCOMES))
-    .option('--since <time>', 'at work then or later: 2h, 7d, 2026-11-22, 2026-11-22T17:30Z', pastMoment)
-    .option('--until <time>', 'begun by then', pastMoment);
+    .option('--zone <zone>', 'only operations on this zone')
+    .option('--type <type>', 'only operations of this type, e.g. CreateZone')
+    .option('--actor <actor>', 'only operations started by this user or schedule')
+    .addOption(new Option('--outcome <outcome>', 'only operations with this outcome').choices(OUTCOMES))
+    .option(
+      '--since <time>',
+      'only operations that were running at or after this time, e.g. 2h, 7d, 2026-11-22 or 2026-11-22T17:30Z',
+      parsePastTime,
+    )
+    .option('--until <time>', 'only operations started at or before this time', parsePastTime);
 
-const none = ({ all, outcome, since, until }: OperationFilter): string =>
+const emptyListText = ({ all, outcome, since, until }: OperationFilter): string =>
   all === true || (outcome ?? since ?? until) !== undefined
-    ? 'No operation'
-    : 'No operation is open; --all lists those that have ended, too';
+    ? 'No operations'
+    : 'No open operations; use --all to include finished ones';
 
-const HEAD = ['id', 'type', 'zone', 'state', 'actor', 'started (UTC)', 'took', 'says'];
+const HEAD = ['id', 'type', 'zone', 'state', 'actor', 'started (UTC)', 'took', 'status'];
 
 const rowOf = (one: OperationSummary): string[] => [
   nameOf(one),
@@ -76,7 +91,7 @@ const rowOf = (one: OperationSummary): string[] => [
 ];
 
 async function list(session: Session, output: Output, filter: OperationFilter): Promise<OperationSummary[]> {
-  await mustBeType(filter.type);
+  await checkOperationType(filter.type);
   const { listOperations } = await import('../../operations/operations.ts');
   const known = await listOperations(session.client, filter);
   await warnOfUnservedVersions(session, output);
@@ -84,12 +99,12 @@ async function list(session: Session, output: Output, filter: OperationFilter): 
   const isPast = all === true || outcome !== undefined || since !== undefined || until !== undefined;
   if (!isPast || state !== undefined) return known;
   const { listForgotten } = await import('../../operations/history.ts');
-  const forgotten = await listForgotten(session, filter, known).catch((error: unknown) => {
+  const archived = await listForgotten(session, filter, known).catch((error: unknown) => {
     if (!(error instanceof ClientError)) throw error;
-    output.progress(`The zone store was not read for older operations: ${error.message}`);
+    output.progress(`Cannot read older operations from the zone store: ${error.message}`);
     return [];
   });
-  return [...known, ...forgotten].toSorted((a, b) => b.startedAt.localeCompare(a.startedAt)).slice(0, limit);
+  return [...known, ...archived].toSorted((a, b) => b.startedAt.localeCompare(a.startedAt)).slice(0, limit);
 }
 
 async function warnOfUnservedVersions({ client }: Session, output: Output): Promise<void> {
@@ -98,8 +113,8 @@ async function warnOfUnservedVersions({ client }: Session, output: Output): Prom
     output.progress(`warning: no worker runs version ${one.version}, so ${unservedAdvice(one)}`);
 }
 
-/** @throws {ClientError} for a name that no zone can have */
-async function mustBeZone(zone: string | undefined): Promise<void> {
+/** @throws {ClientError} if the zone name is invalid */
+async function checkZoneName(zone: string | undefined): Promise<void> {
   if (zone === undefined) return;
   const { zoneNameSchema } = await import('../../../domain/zone/spec/zone-names.ts');
   const [issue] = zoneNameSchema.safeParse(zone).error?.issues ?? [];
@@ -109,8 +124,8 @@ async function mustBeZone(zone: string | undefined): Promise<void> {
   });
 }
 
-/** @throws {ClientError} for a type that no operation has: an empty list would read as if there were none */
-async function mustBeType(type: string | undefined): Promise<void> {
+/** @throws {ClientError} if the type is unknown, because an empty list would hide the typo */
+async function checkOperationType(type: string | undefined): Promise<void> {
   const { operations } = await import('../../../domain/operations.ts');
   if (type === undefined || Object.hasOwn(operations, type)) return;
   const { nearestWord } = await import('../../../domain/text/spelling.ts');
@@ -121,12 +136,12 @@ async function mustBeType(type: string | undefined): Promise<void> {
   });
 }
 
-/** So long ago, or a date; one without a zone is UTC, as everything that is printed. */
-function pastMoment(text: string): Date {
+/** Parses a duration before now, or a date. The default time zone is UTC, as in all output. */
+function parsePastTime(text: string): Date {
   const ago = durationMs(text);
   if (ago !== undefined) return new Date(Date.now() - ago);
   const hasTime = /T\d\d:\d\d/.test(text);
   const at = new Date(hasTime && !/(Z|[+-]\d\d:?\d\d)$/.test(text) ? `${text}Z` : text);
   if (/^\d{4}-\d\d-\d\d/.test(text) && !Number.isNaN(at.getTime())) return at;
-  throw new InvalidArgumentError('Expected so long ago, e.g. 2h or 7d, or a date, e.g. 2026-11-22T17:30Z.');
+  throw new InvalidArgumentError('Expected a duration, e.g. 2h or 7d, or a date, e.g. 2026-11-22T17:30Z.');
 }

@@ -1,5 +1,6 @@
-/** `zonewright op show`: how far an operation is. */
-import { Option, type Command } from 'commander';
+/** `zonewright op show`: prints an operation's steps and progress. */
+import { Option } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { withTemporal, type Session } from '../../../connections/session.ts';
 import type { StepView } from '../../../domain/explain.ts';
@@ -12,16 +13,17 @@ import { drawTree, PLAIN } from '../../terminal/progress-tree.ts';
 import { withFollowOptions } from '../shared/operation-options.ts';
 import type { TimelineForm } from './timeline.ts';
 
-export function addShowCommand(op: Command): void {
-  withFollowOptions(op.command('show').argument('<run>', 'an operation, or one run of it'))
-    .option('--follow', 'follow it until it ends; so does --wait')
+export function addShowCommand(op: CliCommand): void {
+  withFollowOptions(op.command('show').argument('<run>', 'operation id, optionally with a run suffix'))
+    .option('--follow', 'follow the operation until it ends (implied by --wait)')
     .addOption(
-      new Option('--timeline [form]', 'a picture of it instead: svg, or a page of its own')
+      new Option('--timeline [form]', 'print a timeline as an SVG image or an HTML page')
         .choices(['svg', 'html'])
         .preset('svg')
         .conflicts(['follow', 'wait']),
     )
-    .description('steps of an operation, or of one run of it, with times')
+    .description("show an operation's steps and their durations")
+    .example('op show roll-zone03-web --follow')
     .action(
       verb(async (output, id: string, options: ShowOptions) => {
         const { timeline } = options;
@@ -48,7 +50,7 @@ async function show(session: Session, output: Output, name: string, options: Sho
     const { follow } = await import('../../terminal/follow.ts');
     const { resultText } = await import('../../terminal/explanation.ts');
     const { id, endedAt } = operation;
-    // An open one may go on as a new run.
+    // Do not pin the run id of an open operation: it may continue as new.
     const runId = endedAt === undefined ? undefined : operation.runId;
     const outcome = await follow<unknown>(session, client.workflow.getHandle(id, runId), {
       ...options,
@@ -59,7 +61,11 @@ async function show(session: Session, output: Output, name: string, options: Sho
   return showKnown(session, output, operation);
 }
 
-async function showKnown(session: Session, output: Output, { said: _said, ...operation }: OperationSummary) {
+async function showKnown(
+  session: Session,
+  output: Output,
+  { said: _explanation, ...operation }: OperationSummary,
+) {
   return operation.endedAt === undefined
     ? showOpen(session, output, operation)
     : showEnded(session, output, operation);
@@ -71,11 +77,11 @@ async function showOpen({ client }: Session, output: Output, operation: Operatio
   const { unpolledLine, waitLines } = await import('../../terminal/screen.ts');
   const { id, runId } = operation;
   const { progress, explanation, unpolled } = await lookAgain(client, id, undefined, runId);
-  const silent = 'No worker answers; "zonewright op explain" says what it said last';
-  const lines = progress === undefined ? [silent] : tree(progress.steps, output);
+  const noWorker = 'No Temporal worker is responding; "zonewright op explain" shows the last reported status';
+  const lines = progress === undefined ? [noWorker] : tree(progress.steps, output);
   if (explanation !== undefined) {
     lines.unshift(startedLine(explanation));
-    lines.push(...waitLines(explanation, 'once'));
+    lines.push(...waitLines(explanation));
   }
   lines.push(...unpolled.map(unpolledLine));
   output.result(
@@ -102,12 +108,12 @@ async function showEnded(session: Session, output: Output, operation: OperationS
   const found = progress === undefined ? await recordOf(session, operation.operation) : undefined;
   const record = found instanceof Error ? undefined : found;
   const steps = progress?.steps ?? record?.steps;
-  const silent = `No worker answers, and ${found instanceof Error ? `its record cannot be read: ${found.message}` : 'it has left no record'}`;
+  const noWorker = `No Temporal worker is responding, and ${found instanceof Error ? `the operation's record cannot be read: ${found.message}` : 'the operation has no record'}`;
   const { state, headline: error, decisions } = explanation;
   const failed = state === 'done' ? {} : { error: { message: error } };
-  const lines = steps === undefined ? [silent] : tree(steps, output);
+  const lines = steps === undefined ? [noWorker] : tree(steps, output);
   const ending = state === 'done' ? resultText(result) : `error: ${printableMessage(error)}`;
-  const end = [record === undefined ? '' : UNANSWERED, ending].filter((line) => line !== '');
+  const end = [record === undefined ? '' : NO_WORKER, ending].filter((line) => line !== '');
   output.result(
     {
       format: 'operation/1',
@@ -125,7 +131,7 @@ async function showEnded(session: Session, output: Output, operation: OperationS
   return EXIT.done;
 }
 
-/** An open one by its short id; of those that have ended several may have had that. */
+/** The workflow id of an open operation. Finished ones may share a workflow id, so they get their run suffix. */
 export const nameOf = ({ id, operation, endedAt }: OperationSummary): string =>
   endedAt === undefined ? id : operation;
 
@@ -133,26 +139,26 @@ const headline = (one: OperationSummary): string => `${nameOf(one)}  ${one.type}
 const tree = (steps: readonly StepView[], { width }: Output): string[] =>
   drawTree(steps, { colors: PLAIN, now: Date.now(), maxLines: Infinity, width });
 
-const FORGOTTEN = 'from its record: Temporal does not know it any more';
-const UNANSWERED = 'from its record: no worker answers';
+const HISTORY_EXPIRED = 'read from the zone store: Temporal no longer has this operation';
+const NO_WORKER = 'read from the zone store: no Temporal worker is responding';
 
 async function showRecord(output: Output, record: OperationRecord): Promise<ExitCode> {
   const { explanationOfRecord, summaryOfRecord } = await import('../../operations/records.ts');
   const { decisionLines, startedLine } = await import('../../terminal/explanation.ts');
   const operation = summaryOfRecord(record);
-  const said = explanationOfRecord(record);
+  const explanation = explanationOfRecord(record);
   const lines = [
     headline(operation),
-    startedLine(said),
+    startedLine(explanation),
     ...tree(record.steps, output),
-    ...decisionLines(said),
-    FORGOTTEN,
+    ...decisionLines(explanation),
+    HISTORY_EXPIRED,
   ];
   if (record.error !== undefined) lines.push(`error: ${printableMessage(record.error)}`);
   output.result({ format: 'operation/1', operation, steps: record.steps, record }, lines.join('\n'));
   return EXIT.done;
 }
 
-/** How long it took, or has taken so far. */
+/** The operation's duration, or its elapsed time if it is still open. */
 export const took = ({ startedAt, endedAt }: OperationSummary): string =>
   duration((endedAt === undefined ? Date.now() : Date.parse(endedAt)) - Date.parse(startedAt));

@@ -1,11 +1,11 @@
-/** `zonewright op show --timeline`: a picture of the very document that `--json` prints. */
+/** `zonewright op show --timeline`: draws the document that `--json` prints as a timeline. */
 import { pageOf } from '../../pictures/page.ts';
 import { drawTimeline } from '../../pictures/timeline.ts';
 import type { Output } from '../../terminal/output.ts';
 
 export type TimelineForm = 'svg' | 'html';
 
-/** The same output, on which an operation is drawn. */
+/** Wraps an output so that it prints an operation as a timeline instead of text. */
 export const asTimeline = (output: Output, form: TimelineForm): Output => ({
   ...output,
   result: (document, text) => {

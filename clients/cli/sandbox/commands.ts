@@ -1,5 +1,6 @@
-/** `zonewright sandbox`: a small data centre on this computer. */
-import { InvalidArgumentError, Option, type Command } from 'commander';
+/** `zonewright sandbox`: manages the local environment of Temporal, an emulated AWS and containers as machines. */
+import { InvalidArgumentError, Option } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import type { ProfileName } from '../../../sandbox/aws/proxy/profiles.ts';
 import type { Wishes } from '../../../sandbox/prepare.ts';
 import { confirm } from '../../terminal/confirm.ts';
@@ -7,35 +8,40 @@ import { duration, table, verb, type Output } from '../../terminal/output.ts';
 import { untilTold } from '../../until-told.ts';
 import { portNumber } from '../shared/numbers.ts';
 
-export function addSandboxCommands(program: Command): void {
-  const sandbox = program.command('sandbox').description('a small data centre on this computer');
+export function addSandboxCommands(program: CliCommand): void {
+  const sandbox = program.command('sandbox').description('run Temporal and an emulated AWS on this computer');
 
   sandbox
     .command('up')
-    .option('--base-port <port>', 'first of consecutive ports to use, instead of free ones', portNumber)
+    .option('--base-port <port>', 'use consecutive ports from this one (default: any free ports)', portNumber)
     .addOption(
-      new Option('--aws <profile>', 'how AWS treats the account: hostile is as a new one on a bad day')
+      new Option(
+        '--aws <profile>',
+        'behaviour of the emulated AWS; "hostile" imitates a new account with slow, unreliable APIs',
+      )
         .choices(['usual', 'hostile'] satisfies ProfileName[])
         .default('usual' satisfies ProfileName),
     )
     .option(
       '--speed <times>',
-      'let what AWS does, and what workers wait for it, take so many times less',
+      "speed up the emulated AWS and the workers' waits by this factor, from 1 to 100",
       speed,
     )
-    .option('--foreground', 'stay until it is ended by a signal, and take the sandbox down then')
-    .description('start it; returns when everything answers')
+    .option('--foreground', 'keep running until interrupted, then stop the sandbox')
+    .description('start the sandbox and wait until it is ready')
+    .example('sandbox up --speed 5')
     .action(
-      verb(async (output, { foreground, ...wishes }: Wishes & { readonly foreground?: boolean }) => {
-        await bringUp(output, wishes);
+      verb(async (output, { foreground, ...options }: Wishes & { readonly foreground?: boolean }) => {
+        await bringUp(output, options);
         await printStatus(output);
-        if (foreground === true) await untilEnded();
+        if (foreground === true) await stopOnSignal();
       }),
     );
 
   sandbox
     .command('down')
-    .description('stop it; leaves nothing but the layers of baked images')
+    .description('stop the sandbox and delete its state, except the layers of baked images')
+    .example('sandbox down')
     .action(
       verb(async (output) => {
         const { down } = await import('../../../sandbox/down.ts');
@@ -47,12 +53,17 @@ export function addSandboxCommands(program: Command): void {
       }),
     );
 
-  sandbox.command('status').description('processes, addresses, machines, disk').action(verb(printStatus));
+  sandbox
+    .command('status')
+    .description("show the sandbox's processes, addresses and disk usage")
+    .example('sandbox status')
+    .action(verb(printStatus));
 
   sandbox
     .command('reset')
-    .option('--yes', 'do not ask')
-    .description('stop it and forget baked images too')
+    .option('--yes', 'do not ask for confirmation')
+    .description('stop the sandbox and delete all its state, including baked images')
+    .example('sandbox reset --yes')
     .action(
       verb(async (output, { yes }: { yes?: boolean }) => {
         await confirm(output, { question: 'Remove the sandbox with the images baked in it?', yes });
@@ -60,19 +71,19 @@ export function addSandboxCommands(program: Command): void {
         const removed = await reset();
         output.result(
           { format: 'removed-sandbox/1', removed },
-          removed ? 'The sandbox is gone' : 'There was no sandbox',
+          removed ? 'The sandbox was deleted' : 'There was no sandbox',
         );
       }),
     );
 }
 
-/** Starts the sandbox and reports each step on stderr; Ctrl-C takes down what was started. */
-async function bringUp(output: Output, wishes: Wishes): Promise<void> {
+/** Starts the sandbox and reports each step on stderr. Ctrl-C stops the processes that were started. */
+async function bringUp(output: Output, options: Wishes): Promise<void> {
   const { up } = await import('../../../sandbox/up.ts');
   await interruptible((signal) =>
     up({
       signal,
-      ...wishes,
+      ...options,
       onProgress: ({ step, state, message, elapsedMs }) => {
         if (state === 'done') output.progress(`✓ ${step} (${duration(elapsedMs)})`);
         else if (message !== undefined) output.progress(`  ${step}: ${message}`);
@@ -95,7 +106,7 @@ export async function interruptible<T>(body: (signal: AbortSignal) => Promise<T>
   }
 }
 
-async function untilEnded(): Promise<void> {
+async function stopOnSignal(): Promise<void> {
   const { down } = await import('../../../sandbox/down.ts');
   const alive = setInterval(() => undefined, 60_000);
   await untilTold();
@@ -111,9 +122,9 @@ async function printStatus(output: Output): Promise<void> {
   if (found.repair !== undefined) lines.push(`repair    ${found.repair}`);
   if (sandbox) {
     lines.push(`Temporal  ${sandbox.temporalAddress}, UI ${sandbox.temporalUi}`);
-    lines.push(`metrics   http://${sandbox.workerMetrics}/metrics (of the workers)`);
+    lines.push(`metrics   http://${sandbox.workerMetrics}/metrics (Temporal workers)`);
     lines.push(`AWS       ${sandbox.awsEndpoint} (${sandbox.region}, account ${sandbox.accountId})`);
-    lines.push(`store     ${sandbox.bucket}, zones below ${sandbox.environmentDomain}`, '');
+    lines.push(`store     ${sandbox.bucket}, zones under ${sandbox.environmentDomain}`, '');
   }
   const rows = processes.map(({ name, pid, alive, residentBytes, log }) => [
     name,

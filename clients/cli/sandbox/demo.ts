@@ -1,4 +1,4 @@
-/** The story that `zonewright start` tells: the six workflows, each started by the command that a user would type. */
+/** The demo that `zonewright start` runs: six workflows, each started by the command that a user would type. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CODE_ROOT } from '../../../bin/installation.ts';
@@ -11,7 +11,7 @@ import { commandLine, commandList, shownPath } from '../shell/invocation.ts';
 import type { CommandResult, Narrator } from './narrator.ts';
 
 const SERVICES = join(CODE_ROOT, 'examples/services.yml');
-/** The service in that file. */
+/** Name of the service in `examples/services.yml`. */
 export const SERVICE = 'web';
 const REQUESTS_PER_SECOND = 200;
 
@@ -89,7 +89,7 @@ function writeSecondVersion(home: string): string {
   return path;
 }
 
-/** Runs the chapters after the zone's creation. A failed command or a failed request ends the story. */
+/** Runs the chapters that follow the zone's creation. Stops at the first failed command or failed request. */
 export async function operateZone(narrator: Narrator, zone: DemoZone, home: string): Promise<StoryEnd> {
   const results: Record<string, unknown> = {};
   const reports: LoadReport[] = [];
@@ -138,7 +138,7 @@ const counts = (all: Readonly<Record<string, number>>): string =>
     .map(([what, count]) => `${what}: ${count}`)
     .join(', ');
 
-/** Sums answers such as `web v1 web-3` by their first two words. */
+/** Counts responses such as `web v1 web-3` by their first two words. */
 function byVersion(answers: Readonly<Record<string, number>>): Record<string, number> {
   const sum: Record<string, number> = {};
   for (const [answer, count] of Object.entries(answers)) {
@@ -156,7 +156,7 @@ export interface HintOptions {
   readonly userContext: string | undefined;
 }
 
-/** What to try in the zone that the demo leaves running. */
+/** Commands to try in the zone that the demo leaves running. */
 export function closingHints({ zone, domain, border, allowsSsh }: DemoZone, options: HintOptions): string {
   const { temporalUi, hasService, userContext = 'sandbox' } = options;
   const hints: [applies: boolean, command: string, comment: string][] = [

@@ -1,4 +1,4 @@
-/** Decides what the demo prints: the story always, the details with `--verbose` or after a failure. */
+/** Filters the demo's output: always prints the main steps, and details only with `--verbose` or after a failure. */
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { duration, type Output } from '../../terminal/output.ts';
 import type { FollowedOperation } from '../../terminal/presenter.ts';
@@ -19,7 +19,7 @@ export interface NarratorOptions {
   readonly run: RunCommand;
 }
 
-/** After this long without a line, the narrator says what is in progress. */
+/** After this long without output, the narrator prints the current status. */
 export const MAX_SILENCE_MS = 20_000;
 
 export class Narrator {
@@ -41,7 +41,7 @@ export class Narrator {
     return duration(performance.now() - this.#began);
   }
 
-  /** Prints a line of the story. */
+  /** Prints a line regardless of `--verbose`. */
   say(line: string): void {
     this.#output.progress(line);
     this.#watchSilence();
@@ -90,7 +90,7 @@ export class Narrator {
     return { code, ...result };
   }
 
-  /** Stops watching for silence. */
+  /** Stops the status timer. */
   close(): void {
     clearTimeout(this.#silence);
   }

@@ -3,7 +3,7 @@
  * everything down afterwards. A failed request makes it exit with 1.
  */
 import { join } from 'node:path';
-import type { Command } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import { CODE_ROOT } from '../../../bin/installation.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
@@ -40,15 +40,17 @@ const EXAMPLE = join(CODE_ROOT, 'examples/zone.yaml');
 const AWS_SPEED = 5;
 
 /** @param build returns a new program, because the demo runs its commands as a user would type them */
-export function addStartCommand(program: Command, build: () => Command): void {
+export function addStartCommand(program: CliCommand, build: () => CliCommand): void {
   const run: RunCommand = (output, args) => runCommand(build(), args, output);
   program
     .command('start')
-    .option('--once', 'take everything down afterwards')
+    .option('--once', 'stop the sandbox when the demo ends')
     .option('--file <zone-file>', 'the zone to create (default: the example zone)')
     .option('--zone-only', 'stop once the zone is created')
     .option('--verbose', 'also print the plans and every step')
-    .description('run the demo: start the sandbox, create a zone in it and run the six workflows')
+    .description('run the demo: create a zone in a local sandbox and run six workflows on it')
+    .example('start', 'Run the demo and leave the zone running')
+    .example('start --once --verbose', 'Print every step, and clean up afterwards')
     .action(verb((output, options: StartCommandOptions) => start(output, options, run)));
 }
 
@@ -60,13 +62,13 @@ async function start(output: Output, options: StartCommandOptions, run: RunComma
   const { readZoneSpec } = await import('../../zones/read-spec.ts');
   const userContext = currentContextName();
   process.env['ZONEWRIGHT_CONTEXT'] = SANDBOX;
-  // First, so that a wrong file starts nothing.
+  // Validate the file before anything starts.
   const read = await readZoneSpec(file);
   const demo: Demo = { output, narrator, options, file, read, userContext };
   try {
     await ensureUp(demo);
     try {
-      return await tellStory(demo);
+      return await runDemo(demo);
     } finally {
       if (once) await takeDown(narrator);
     }
@@ -75,7 +77,7 @@ async function start(output: Output, options: StartCommandOptions, run: RunComma
   }
 }
 
-async function tellStory(demo: Demo): Promise<ExitCode> {
+async function runDemo(demo: Demo): Promise<ExitCode> {
   const { output, narrator, options, file, read } = demo;
   const { readState, sandboxHome } = await import('../../../sandbox/state.ts');
   const { withOldStartFields } = await import('../../terminal/deprecated-fields.ts');
@@ -86,9 +88,9 @@ async function tellStory(demo: Demo): Promise<ExitCode> {
     const { zone, domain, state, createdAt } = existing;
     output.result(
       withOldStartFields({ format: 'start/1', zone: { zone, domain, state, createdAt } }),
-      `${domain} is there already, since ${createdAt}`,
+      `${domain} already exists (created ${createdAt})`,
     );
-    await sayHints(demo, existing);
+    await printHints(demo, existing);
     return EXIT.done;
   }
   const created = await createZone(narrator, file);
@@ -99,7 +101,7 @@ async function tellStory(demo: Demo): Promise<ExitCode> {
   );
   if (manifest === undefined || options.zoneOnly === true) {
     output.result(withOldStartFields({ format: 'start/1', zone: created.document ?? null }), created.text);
-    if (manifest !== undefined) await sayHints(demo, manifest);
+    if (manifest !== undefined) await printHints(demo, manifest);
     return created.code;
   }
   const { code, results, load } = await operateZone(narrator, demoZoneOf(manifest), sandboxHome());
@@ -109,11 +111,11 @@ async function tellStory(demo: Demo): Promise<ExitCode> {
     withOldStartFields({ format: 'start/1', zone: created.document, results, load: load ?? null }),
     `${manifest.domain}: ${code === EXIT.done ? 'every operation succeeded' : 'the last step did not succeed'}${requests}`,
   );
-  if (code === EXIT.done) await sayHints(demo, manifest);
+  if (code === EXIT.done) await printHints(demo, manifest);
   return code;
 }
 
-async function sayHints({ narrator, options, userContext }: Demo, manifest: ZoneManifest): Promise<void> {
+async function printHints({ narrator, options, userContext }: Demo, manifest: ZoneManifest): Promise<void> {
   if (options.once === true) return;
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readZoneState } = await import('../../services/zone-state.ts');
@@ -127,10 +129,10 @@ async function sayHints({ narrator, options, userContext }: Demo, manifest: Zone
 }
 
 /**
- * Starts the sandbox, or restarts those of its processes that have died. Nothing that runs is stopped.
+ * Starts the sandbox, or restarts its dead processes. Running processes are left alone.
  *
  * @throws {ClientError} when `--once` would take down a sandbox that was already running
- * @throws {SandboxError} when it cannot be repaired, saying what to do
+ * @throws {SandboxError} when the sandbox cannot be repaired
  */
 async function ensureUp(demo: Demo): Promise<void> {
   const { narrator, options } = demo;
@@ -141,15 +143,15 @@ async function ensureUp(demo: Demo): Promise<void> {
   if (options.once === true && wasRunning) {
     throw new ClientError(
       EXIT.refused,
-      `Cannot start once: a sandbox is up in "${home}" and would be taken down`,
+      `Cannot use --once: it would stop the sandbox that is already running in "${home}"`,
       {
         expectation:
-          'none; "zonewright sandbox down" ends it, or set ZONEWRIGHT_SANDBOX_HOME to another folder',
+          'no running sandbox; run "zonewright sandbox down", or set ZONEWRIGHT_SANDBOX_HOME to another folder',
       },
     );
   }
   if (state === 'up') return;
-  // Before any download, which would be in vain on a machine that cannot run the sandbox.
+  // Check first, to avoid useless downloads on a machine that cannot run the sandbox.
   checkComputer(await thisComputer(home), home);
   narrator.say(
     `── Start the sandbox: Temporal, an emulated AWS (${AWS_SPEED} times as fast), and containers as machines`,
@@ -228,7 +230,7 @@ async function activeZone({ spec }: ReadZoneSpec): Promise<ZoneManifest | undefi
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { readManifest } = await import('../../zones/manifests.ts');
-  const { zoneName } = await import('../../../domain/zone/spec/spec.ts');
+  const { zoneName } = await import('../../../domain/zone/spec/zone-names.ts');
   const context = loadContext();
   const manifest = await withAws(context, (aws) =>
     readManifest(aws, context.store.bucket, zoneName(spec.zone)),

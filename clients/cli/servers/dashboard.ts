@@ -1,5 +1,5 @@
-/** `zonewright dashboard`: pages of what commands print, on this computer. */
-import type { Command } from 'commander';
+/** `zonewright dashboard`: serves the output of read-only commands as local web pages. */
+import type { CliCommand } from '../shared/command.ts';
 import type { Ask } from '../../dashboard/pages.ts';
 import type { Document } from '../../terminal/documents.ts';
 import { verb } from '../../terminal/output.ts';
@@ -7,16 +7,17 @@ import { untilTold } from '../../until-told.ts';
 import { portNumber } from '../shared/numbers.ts';
 import { runCommand } from '../run.ts';
 
-export function addDashboardCommand(program: Command, buildProgram: () => Command): void {
+export function addDashboardCommand(program: CliCommand, buildProgram: () => CliCommand): void {
   program
     .command('dashboard')
-    .option('--port <port>', 'port of this computer; any that is free without it', portNumber, 0)
-    .description('pages to look at zones and operations; they change nothing, and end with the command')
+    .option('--port <port>', 'local port; 0 picks a free one', portNumber, 0)
+    .description('serve a read-only web dashboard of zones and operations')
+    .example('dashboard --port 8080')
     .action(
       verb(async (output, { port }: { readonly port: number }) => {
         const { loadContext } = await import('../../../connections/contexts.ts');
         const { serveDashboard } = await import('../../dashboard/serve.ts');
-        loadContext(); // without one each page would say no more than that
+        loadContext(); // Without a context, fail now instead of on every page.
         const { server, url } = await serveDashboard(asker(buildProgram), port);
         output.result({ format: 'dashboard/1', url }, url);
         await untilTold();
@@ -26,24 +27,24 @@ export function addDashboardCommand(program: Command, buildProgram: () => Comman
     );
 }
 
-/** Runs commands in this process, and hears what they say. */
+/** Returns a function that runs a command in this process and captures its output. */
 export const asker =
-  (buildProgram: () => Command): Ask =>
+  (buildProgram: () => CliCommand): Ask =>
   async (...args) => {
     let document: Document | undefined;
-    const heard = { text: '', said: '' };
+    const captured = { text: '', said: '' };
     await runCommand(buildProgram(), args, {
       json: false,
       result: (result, text) => {
         document = result;
-        heard.text = text;
+        captured.text = text;
       },
       line: (text) => {
-        heard.text += `${text}\n`;
+        captured.text += `${text}\n`;
       },
       progress: (line) => {
-        heard.said += `${line}\n`;
+        captured.said += `${line}\n`;
       },
     });
-    return { ...heard, document };
+    return { ...captured, document };
   };

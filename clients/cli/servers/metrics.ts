@@ -1,21 +1,23 @@
-/** `zonewright metrics`: what Prometheus asks of an environment. */
-import type { Command } from 'commander';
+/** `zonewright metrics`: the Prometheus exporter and scrape targets. */
+import type { CliCommand } from '../shared/command.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import { verb, type Output } from '../../terminal/output.ts';
 
-export function addMetricsCommands(program: Command): void {
-  const metrics = program
-    .command('metrics')
-    .description('operations, workers and backups as metrics for Prometheus, and whom it asks of services');
+export function addMetricsCommands(program: CliCommand): void {
+  const metrics = program.command('metrics').description('export Prometheus metrics and scrape targets');
   metrics
     .command('targets')
-    .argument('<zone>')
-    .description('monitoring_endpoints of its services, as "file_sd_configs" read them')
+    .argument('<zone>', 'zone name')
+    .description(
+      'print the monitoring_endpoints of a zone\'s services in Prometheus\'s "file_sd_configs" format',
+    )
+    .example('metrics targets zone03')
     .action(verb(printTargets));
   metrics
     .command('serve')
-    .option('--listen <address>', 'where Prometheus finds them', '127.0.0.1:9465')
-    .description('serve them until it is ended; docs/monitoring.md says what each means')
+    .option('--listen <address>', 'address and port to listen on', '127.0.0.1:9465')
+    .description('serve metrics about operations, Temporal workers and backups')
+    .example('metrics serve --listen 0.0.0.0:9465')
     .action(verb(serve));
 }
 

@@ -1,5 +1,5 @@
-/** `zonewright notify`: tells people and programs what needs them. */
-import type { Command } from 'commander';
+/** `zonewright notify`: sends notifications about events that need attention. */
+import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { verb, type Output } from '../../terminal/output.ts';
 
@@ -7,10 +7,8 @@ interface Options {
   readonly file: string;
 }
 
-export function addNotifyCommands(program: Command): void {
-  const notify = program
-    .command('notify')
-    .description('tells webhooks, Slack and commands of questions, failures and queues without a worker');
+export function addNotifyCommands(program: CliCommand): void {
+  const notify = program.command('notify').description('send notifications to webhooks, Slack or commands');
   const add = (
     name: string,
     description: string,
@@ -19,10 +17,11 @@ export function addNotifyCommands(program: Command): void {
     notify
       .command(name)
       .description(description)
-      .option('--file <file>', 'who is told of what', 'notify.yaml')
+      .option('--file <file>', 'notification config file', 'notify.yaml')
+      .example(`notify ${name} --file examples/notify.yaml`)
       .action(verb(run));
-  add('serve', 'tell them until it is ended; docs/monitoring.md says of what', serve);
-  add('test', 'tell each receiver once, also in quiet hours', test);
+  add('serve', 'send notifications about questions, failures and task queues without a worker', serve);
+  add('test', 'send a test notification to each receiver, ignoring quiet hours', test);
 }
 
 async function serve(output: Output, { file }: Options): Promise<void> {
@@ -35,11 +34,13 @@ async function serve(output: Output, { file }: Options): Promise<void> {
   const log = (line: string) => output.progress(line);
   await withTemporal((session) =>
     withAws(session.context, async (aws) => {
-      const told = new AbortController();
-      const running = new Notifier({ session, aws, receivers, log }).run(told.signal);
-      log(`"${session.context.name}" tells ${receivers.map(({ name }) => `"${name}"`).join(', ')}`);
+      const stop = new AbortController();
+      const running = new Notifier({ session, aws, receivers, log }).run(stop.signal);
+      log(
+        `sending notifications for "${session.context.name}" to ${receivers.map(({ name }) => `"${name}"`).join(', ')}`,
+      );
       await untilTold();
-      told.abort();
+      stop.abort();
       await running;
     }),
   );
@@ -52,7 +53,7 @@ async function test(output: Output, { file }: Options): Promise<ExitCode> {
   const { sendTest } = await import('../../notify/send-test.ts');
   const results = await sendTest(receivers, loadContext().environment.name);
   const lines = results.map(({ name, error }) =>
-    error === undefined ? `${name}: has it` : `${name}: ${error}`,
+    error === undefined ? `${name}: delivered` : `${name}: ${error}`,
   );
   output.result({ format: 'notified/1', receivers: results }, lines.join('\n'));
   return results.some(({ error }) => error !== undefined) ? EXIT.failed : EXIT.done;

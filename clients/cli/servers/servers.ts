@@ -1,6 +1,6 @@
 /** `zonewright worker` and `zonewright zone-proxy`: the long-running server processes. */
 import { pathToFileURL } from 'node:url';
-import type { Command } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import { modulePath } from '../../../bin/installation.ts';
 import { verb } from '../../terminal/output.ts';
 
@@ -18,18 +18,24 @@ interface ServerModule {
   readonly run: (args: readonly string[]) => Promise<void>;
 }
 
-export function addServerCommands(program: Command): void {
+export function addServerCommands(program: CliCommand): void {
   program
     .command('worker')
-    .description('run a Temporal worker, which carries out operations')
-    .option('--host <roles>', 'what to run, separated by commas (default: workflows,aws,pki,keeper)')
+    .description('run a Temporal worker, which executes operations')
+    .example('worker', 'Run all roles in one process')
+    .example('worker --host aws --metrics 127.0.0.1:9464', 'Run only the AWS activities, with metrics')
+    .option('--host <roles>', 'comma-separated roles to run (default: workflows,aws,pki,keeper)')
     .option('--take-over', 'start new operations on this version, even if a newer one is current')
-    .option('--metrics <address:port>', 'serve Prometheus metrics there (default: $ZONEWRIGHT_METRICS)')
+    .option(
+      '--metrics <address:port>',
+      'serve Prometheus metrics at this address (default: $ZONEWRIGHT_METRICS)',
+    )
     .option('--record <file>', 'log each AWS call to this file, without content, secrets or account numbers')
     .action(verb((_output, flags: WorkerFlags) => serve('workers/run-worker.ts', argumentsOf(flags))));
   program
     .command('zone-proxy')
-    .description("run the proxy through which the zones' Temporal workers reach Temporal")
+    .description("run the proxy that connects the zones' Temporal workers to Temporal")
+    .example('zone-proxy')
     .action(verb(() => serve('workers/run-zone-proxy.ts', [])));
 }
 

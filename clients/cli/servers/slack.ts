@@ -1,16 +1,17 @@
-/** `zonewright slack`: the bot that shows operations in Slack and takes decisions there. */
-import type { Command } from 'commander';
+/** `zonewright slack`: runs the bot that shows operations in Slack and accepts decisions there. */
+import type { CliCommand } from '../shared/command.ts';
 import { verb } from '../../terminal/output.ts';
 
-export function addSlackCommands(program: Command): void {
+export function addSlackCommands(program: CliCommand): void {
   program
     .command('slack')
-    .description('the Slack bot')
+    .description('run the Slack bot')
     .command('serve')
-    .description('run it until it is ended; docs/slack.md says what it needs')
+    .description('run the Slack bot until interrupted')
+    .example('slack serve')
     .action(
       verb(async (output) => {
-        // oxlint-disable-next-line no-restricted-imports -- here the bot is started
+        // oxlint-disable-next-line no-restricted-imports -- this is the bot's entry point
         const { serveSlack } = await import('../../slack/serve.ts');
         const { toolResolver } = await import('../shared/tools.ts');
         await serveSlack((line) => output.progress(line), toolResolver(output));

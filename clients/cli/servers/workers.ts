@@ -1,26 +1,28 @@
-/** `zonewright workers`: releases side by side. An operation ends on the version that it began with. */
-import type { Command } from 'commander';
+/** `zonewright workers`: manages Temporal worker versions. An operation stays on the version that it started on. */
+import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import { table, verb, type Output } from '../../terminal/output.ts';
 
-export function addWorkersCommands(program: Command): void {
-  const workers = program.command('workers').description('versions of the workers that run operations');
+export function addWorkersCommands(program: CliCommand): void {
+  const workers = program.command('workers').description('list and promote Temporal worker versions');
   workers
     .command('versions')
-    .description('which there are, on which new operations begin, and whose workers may go')
+    .description('list worker versions, and show which is current and which can be stopped')
+    .example('workers versions')
     .action(verb(versions));
   workers
     .command('promote')
-    .argument('<version>', 'as "workers versions" shows it')
-    .description('let new operations begin on this version, also to go back to an earlier one')
+    .argument('<version>', 'a version from "workers versions"')
+    .description('start new operations on this version; also use it to roll back to an earlier one')
+    .example('workers promote 3f9a1c2b7d4e')
     .action(verb(promote));
 }
 
 const MEANING = {
-  current: 'new operations begin on it',
+  current: 'new operations start on this version',
   draining: 'has open operations: keep its workers',
-  drained: 'has no open operation: its workers may go',
+  drained: 'has no open operations: its workers can be stopped',
   inactive: 'was never current',
 } as const;
 
@@ -34,8 +36,8 @@ async function versions(output: Output): Promise<ExitCode> {
       createdAt.slice(0, 16).replace('T', ' '),
       MEANING[state],
     ]);
-    const none = 'No worker has come yet that runs operations';
-    const text = rows.length > 0 ? table(['version', 'state', 'first seen', 'which means'], rows) : none;
+    const none = 'No workflow worker has connected yet';
+    const text = rows.length > 0 ? table(['version', 'state', 'first seen', 'meaning'], rows) : none;
     output.result({ format: 'versions/1', versions: found }, text);
     return EXIT.done;
   });
@@ -50,17 +52,23 @@ async function promote(output: Output, version: string): Promise<ExitCode> {
     if (!found.some((one) => one.version === version)) {
       throw new ClientError(EXIT.usage, `Cannot promote version "${version}": there is no such version`, {
         expectation:
-          found.length > 0 ? `one of ${found.map((one) => one.version).join(', ')}` : 'a worker first',
+          found.length > 0
+            ? `one of ${found.map((one) => one.version).join(', ')}`
+            : 'a running worker; start one with "zonewright worker"',
       });
     }
     if (!(await promoteVersion(client, version, known))) {
-      throw new ClientError(EXIT.refused, `Cannot promote version "${version}": none of its workers runs`, {
-        expectation: 'a running worker of this version, and nobody else who promotes at the same time',
-      });
+      throw new ClientError(
+        EXIT.refused,
+        `Cannot promote version "${version}": none of its workers is running`,
+        {
+          expectation: 'a running worker of this version, and no concurrent promotion',
+        },
+      );
     }
     output.result(
       { format: 'promoted/1', version },
-      `New operations begin on ${version}; open ones stay where they are`,
+      `New operations start on ${version}; open operations stay on their version`,
     );
     return EXIT.done;
   });

@@ -1,5 +1,5 @@
-/** `zonewright service`: change services of a zone, and look at them. */
-import type { Command } from 'commander';
+/** `zonewright service`: the commands that change a zone's services. The read-only ones are in `inspect.ts`. */
+import type { CliCommand } from '../shared/command.ts';
 import type { ApplyOptions } from '../../requests/apply-services.ts';
 import type { RollFlags } from '../../requests/roll-options.ts';
 import type { RollingUpdateOptions } from '../../requests/rolling-service-update.ts';
@@ -9,87 +9,111 @@ import { addServiceQueries } from './inspect.ts';
 import { plansOperation, startsOperation } from '../shared/operation-command.ts';
 import { count, countOrPart } from '../shared/numbers.ts';
 
-const apply: Prepare<[file: string, wish: ApplyOptions]> = async (sources, file, wish) =>
-  (await import('../../requests/apply-services.ts')).prepareApplyServices(sources, file, wish);
+const apply: Prepare<[file: string, options: ApplyOptions]> = async (sources, file, options) =>
+  (await import('../../requests/apply-services.ts')).prepareApplyServices(sources, file, options);
 
-const withRollOptions = (command: Command): Command =>
+const withRollOptions = (command: CliCommand): CliCommand =>
   command
-    .option('--batch <count>', 'start at most so many at the same time, e.g. 5 or 25%', countOrPart)
+    .option(
+      '--batch <count>',
+      "instances to start at a time, e.g. 5 or 25% (default: the strategy's batch, or 25% but at least 10)",
+      countOrPart,
+    )
     .option(
       '--soak <duration>',
-      'how long the new ones must hold out before the old are forgotten',
+      "how long new instances must stay healthy before the old ones are deleted (default: the strategy's soak_seconds, or 10s)",
       parseDurationOrZero,
     )
-    .option('--give-up <duration>', 'how long each wait may take before it has failed', parseDuration);
+    .option('--give-up <duration>', 'timeout for each wait in the rollout (default: 10m)', parseDuration);
 
-const withApplyOptions = (command: Command): Command =>
-  withRollOptions(command.argument('<file>', 'e.g. examples/services.yml'))
-    .option('--zone <zone>', 'e.g. zone03; the only active zone without it')
-    .option('--only <service...>', 'leave all other services as they are')
-    .option('--prune', 'also stop services that the file does not name');
+const withApplyOptions = (command: CliCommand): CliCommand =>
+  withRollOptions(command.argument('<file>', 'services file'))
+    .option('--zone <zone>', 'zone name (default: the only active zone)')
+    .option('--only <service...>', 'change only these services')
+    .option('--prune', 'also remove services that are not in the file');
 
-export function addServiceCommands(program: Command): void {
-  const service = program.command('service').description('services: plan, apply, roll, scale, look');
-  /** A verb about one service of a zone. */
-  const about = (name: string): Command =>
+export function addServiceCommands(program: CliCommand): void {
+  const service = program.command('service').description('deploy, roll, scale and inspect services');
+  /** Adds a command that changes one service. */
+  const serviceCommand = (name: string): CliCommand =>
     withRollOptions(
-      service.command(name).argument('<zone>', 'e.g. zone03').argument('<service>', 'e.g. web'),
+      service.command(name).argument('<zone>', 'zone name').argument('<service>', 'service name'),
     );
-  const rolling = (name: string): Command =>
-    about(name)
-      .option('--queue', 'while it is rolled already: follow once that roll has ended')
-      .option('--supersede', 'while it is rolled already: take that roll back, and follow then');
+  const rollCommand = (name: string): CliCommand =>
+    serviceCommand(name)
+      .option('--queue', 'if the service is already rolling, start after that roll ends')
+      .option('--supersede', 'if the service is already rolling, undo that roll and then start');
 
   plansOperation(
-    withApplyOptions(service.command('plan')).description(
-      'say what "service apply" would do; change nothing',
-    ),
+    withApplyOptions(service.command('plan'))
+      .description('preview what "service apply" would change')
+      .example('service plan services.yml --zone zone03'),
     apply,
   );
 
   startsOperation(
-    withApplyOptions(service.command('apply')).description(
-      'bring the services of a zone to what a file says, one after the other',
-    ),
+    withApplyOptions(service.command('apply'))
+      .description("create or update a zone's services from a file, one service at a time")
+      .example('service apply services.yml --zone zone03')
+      .example(
+        'service apply services.yml --zone zone03 --prune',
+        'Also remove services that are not in the file',
+      ),
     apply,
   );
 
   const changes = () => import('../../requests/rolling-service-update.ts');
   startsOperation(
-    rolling('roll')
-      .option('--image <image...>', 'run this image; <container>=<image> where there are several')
-      .option('--file <file>', 'take the service as this file has it')
-      .description('replace the instances of a service without a lost request'),
-    async (sources, zone: string, name: string, wish: RollingUpdateOptions) =>
-      (await changes()).prepareRollingUpdate(sources, zone, name, wish),
+    rollCommand('roll')
+      .option(
+        '--image <image...>',
+        'new container image; use <container>=<image> if the service has several containers',
+      )
+      .option('--file <file>', "read the service's new definition from this services file")
+      .description('roll a service to a new version without dropping requests')
+      .example('service roll zone03 web --image nginx:1.29 --batch 25%')
+      .example('service roll zone03 web --file services.yml'),
+    async (sources, zone: string, name: string, options: RollingUpdateOptions) =>
+      (await changes()).prepareRollingUpdate(sources, zone, name, options),
   );
 
   startsOperation(
-    rolling('restart').description('replace the instances of a service by new ones of the same version'),
-    async (sources, zone: string, name: string, wish: RollFlags) =>
-      (await changes()).prepareRestart(sources, zone, name, wish),
+    rollCommand('restart')
+      .description("replace a service's instances with new ones of the same version")
+      .example('service restart zone03 web'),
+    async (sources, zone: string, name: string, options: RollFlags) =>
+      (await changes()).prepareRestart(sources, zone, name, options),
   );
 
   startsOperation(
-    rolling('scale')
-      .argument('<instances>', 'how many; "all": one for each worker that it may run on')
-      .description('start or stop only the instances that are too few or too many'),
-    async (sources, zone: string, name: string, count: string, wish: RollFlags) =>
-      (await changes()).prepareScale(sources, zone, name, count, wish),
+    rollCommand('scale')
+      .argument('<instances>', 'number of instances, or "all" for one on each eligible worker node')
+      .description('change the number of instances without restarting the others')
+      .example('service scale zone03 web 8'),
+    async (sources, zone: string, name: string, count: string, options: RollFlags) =>
+      (await changes()).prepareScale(sources, zone, name, count, options),
   );
 
   startsOperation(
-    rolling('rollback')
-      .option('--to <revision>', 'as "service history" numbers them; the one before without it', count)
-      .description('bring a service back to what it was told to be before'),
-    async (sources, zone: string, name: string, wish: RollFlags & { readonly to?: number }) =>
-      (await changes()).prepareRollback(sources, zone, name, wish),
+    rollCommand('rollback')
+      .option(
+        '--to <revision>',
+        'revision number from "service history" (default: the previous revision)',
+        count,
+      )
+      .description('roll a service back to an earlier revision')
+      .example('service rollback zone03 web')
+      .example('service rollback zone03 web --to 3'),
+    async (sources, zone: string, name: string, options: RollFlags & { readonly to?: number }) =>
+      (await changes()).prepareRollback(sources, zone, name, options),
   );
 
   startsOperation(
-    about('rm').description('stop a service; "service rollback" brings it back'),
-    async (sources, zone: string, name: string, wish: RollFlags) =>
-      (await import('../../requests/apply-services.ts')).prepareServiceRemoval(sources, zone, name, wish),
+    serviceCommand('rm')
+      .description('stop and remove a service; "service rollback" restores it')
+      .example('service rm zone03 web'),
+    async (sources, zone: string, name: string, options: RollFlags) =>
+      (await import('../../requests/apply-services.ts')).prepareServiceRemoval(sources, zone, name, options),
   );
 
   addServiceQueries(service);

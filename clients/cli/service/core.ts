@@ -1,4 +1,4 @@
-/** `zonewright service core`: the zone's own services, written as everybody's are. */
+/** `zonewright service core`: prints a zone's built-in services in the format of `services.yml`. */
 import { stringify } from 'yaml';
 import { loadContext } from '../../../connections/contexts.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
@@ -9,9 +9,12 @@ import { findZone } from '../../zones/find-zone.ts';
 export async function printCoreServices(output: Output, name: string): Promise<void> {
   const { zone, spec, facts } = await findZone(name, loadContext());
   if (facts === undefined)
-    throw new ClientError(EXIT.refused, `Cannot say what runs in "${zone}": an earlier version made it`);
+    throw new ClientError(
+      EXIT.refused,
+      `Cannot list the built-in services of "${zone}": an earlier release created the zone`,
+    );
   const services = coreServices(spec, facts);
   const texts = services.map((one) => `# ${one.description}\n${stringify({ [one.service]: one.spec })}`);
-  const head = `# What ${zone} runs for itself: units of its image, changed by "zonewright zone update --image".\n`;
+  const head = `# Built-in services of ${zone}. They are systemd units in its image; update them with "zonewright zone update --image".\n`;
   output.result({ format: 'core-services/1', zone, services }, [head, ...texts].join('\n').trimEnd());
 }

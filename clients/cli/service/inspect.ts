@@ -1,5 +1,5 @@
-/** Verbs of `zonewright service` that only look. */
-import type { Command } from 'commander';
+/** The read-only commands of `zonewright service`. */
+import type { CliCommand } from '../shared/command.ts';
 import type { ExitCode } from '../../../connections/errors.ts';
 import { changesText } from '../../../domain/services/plan/difference.ts';
 import type { ZoneState } from '../../../domain/services/plan/zone-state.ts';
@@ -11,18 +11,20 @@ import { table, verb, type Output } from '../../terminal/output.ts';
 import { warnUnreadable } from '../../unreadable.ts';
 import { addServiceLogs } from '../logs/commands.ts';
 
-export function addServiceQueries(service: Command): void {
+export function addServiceQueries(service: CliCommand): void {
   service
     .command('list')
-    .argument('[zone]', 'e.g. zone03; all active ones without it')
-    .description('services of a zone')
+    .argument('[zone]', 'zone name (default: all active zones)')
+    .description('list services')
+    .example('service list zone03')
     .action(verb(list));
 
   service
     .command('show')
-    .argument('<zone>', 'e.g. zone03')
-    .argument('<service>', 'e.g. web')
-    .description('how a service is reached, and how each of its instances is')
+    .argument('<zone>', 'zone name')
+    .argument('<service>', 'service name')
+    .description("show a service's URLs and the health of its instances")
+    .example('service show zone03 web')
     .action(
       verb(async (output, zone: string, name: string) =>
         (await import('./show.ts')).printService(output, zone, name),
@@ -31,8 +33,9 @@ export function addServiceQueries(service: Command): void {
 
   service
     .command('core')
-    .argument('<zone>', 'e.g. zone03')
-    .description("the zone's own services, in the form of services.yml")
+    .argument('<zone>', 'zone name')
+    .description("print a zone's built-in services in the format of services.yml")
+    .example('service core zone03')
     .action(
       verb(async (output, zone: string) => (await import('./core.ts')).printCoreServices(output, zone)),
     );
@@ -41,15 +44,17 @@ export function addServiceQueries(service: Command): void {
 
   service
     .command('history')
-    .argument('<zone>', 'e.g. zone03')
-    .argument('<service>', 'e.g. web')
-    .description('what a service was told to be, and by whom; "service rollback" goes back to it')
+    .argument('<zone>', 'zone name')
+    .argument('<service>', 'service name')
+    .description("list a service's revisions, with their author and changes")
+    .example('service history zone03 web')
     .action(verb(history));
 
   service
     .command('routes')
-    .argument('[zone]', 'e.g. zone03; the only active zone without it')
-    .description('what is announced and routed this very moment, asked from inside the zone')
+    .argument('[zone]', 'zone name (default: the only active zone)')
+    .description("show a zone's registered instances and the live state of its routers")
+    .example('service routes zone03')
     .action(verb(routes));
 }
 
@@ -63,39 +68,42 @@ async function history(output: Output, zone: string, service: string): Promise<v
   const { readZoneState } = await import('../../services/zone-state.ts');
   const { readRevisions } = await import('../../services/revisions.ts');
   const context = loadContext();
-  const ground = await readZoneState(context, zone);
-  const revisions = await readRevisions(context, ground, service);
-  const lines = revisions.map(({ revision, at, version, actor, reason, spec }, place) => {
-    const changes = changesText(revisions[place - 1]?.spec, spec).map((line) => `    ${line}`);
+  const state = await readZoneState(context, zone);
+  const revisions = await readRevisions(context, state, service);
+  const lines = revisions.map(({ revision, at, version, actor, reason, spec }, index) => {
+    const changes = changesText(revisions[index - 1]?.spec, spec).map((line) => `    ${line}`);
     const head = `${revision}  ${at.slice(0, 19)}  ${version}  ${printable(actor)}${reasonSuffix(reason)}`;
     return [head, ...changes].join('\n');
   });
   output.result(
-    { format: 'revisions/1', zone: ground.zone, service, revisions },
-    lines.length > 0 ? lines.toReversed().join('\n') : 'No revision is kept; the next change makes the first',
+    { format: 'revisions/1', zone: state.zone, service, revisions },
+    lines.length > 0
+      ? lines.toReversed().join('\n')
+      : 'No revisions yet; the next change records the first one',
   );
 }
+
 async function list(output: Output, zone: string | undefined): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { readZoneState, readZoneStates } = await import('../../services/zone-state.ts');
   const context = loadContext();
-  const grounds =
+  const states =
     zone === undefined ? await readZoneStates(context, warnUnreadable) : [await readZoneState(context, zone)];
-  const services = grounds.flatMap((ground) =>
-    Object.entries(ground.recorded).map(([name, recorded]) => summary(ground, name, recorded)),
+  const services = states.flatMap((state) =>
+    Object.entries(state.recorded).map(([name, recorded]) => summary(state, name, recorded)),
   );
   const rows = services.map((one) => [
     one.zone,
     one.service,
     one.instances,
     one.version,
-    one.images.join(', ') || 'unit of its machines',
+    one.images.join(', ') || 'none (systemd unit)',
     one.changedAt.slice(0, 19),
   ]);
   const head = ['zone', 'service', 'instances', 'version', 'images', 'changed (UTC)'];
   output.result(
     { format: 'services/1', services },
-    rows.length > 0 ? table(head, rows) : 'No service; "zonewright service apply" starts some',
+    rows.length > 0 ? table(head, rows) : 'No services; deploy some with "zonewright service apply"',
   );
 }
 

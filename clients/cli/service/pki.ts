@@ -1,14 +1,15 @@
-/** `zonewright pki`: certificates as others have described them. */
-import type { Command } from 'commander';
+/** `zonewright pki`: converts certificate definitions from Promenade's PKICatalog format. */
+import type { CliCommand } from '../shared/command.ts';
 import { verb } from '../../terminal/output.ts';
 
-export function addPkiCommands(program: Command): void {
+export function addPkiCommands(program: CliCommand): void {
   program
     .command('pki')
-    .description('certificates: convert a PKICatalog')
+    .description('convert certificate definitions from a Promenade PKICatalog')
     .command('convert')
-    .argument('<file>', "with PKICatalog documents of Promenade's; others in it are passed by")
-    .description('say what becomes of each certificate in a zone, and print the service_credentials')
+    .argument('<file>', 'YAML file with PKICatalog documents; other documents are ignored')
+    .description('show how each certificate maps to a zone, and print the matching service_credentials')
+    .example('pki convert examples/pki-catalog.yaml')
     .action(
       verb(async (output, file: string) => {
         const { convertedText, readCatalogs } = await import('../../services/read-catalogs.ts');

@@ -1,4 +1,4 @@
-/** `zonewright service routes`: what routers are told at this moment, how far they are, and what was skipped. */
+/** `zonewright service routes`: prints the current routes, each router's revision, and skipped registrations. */
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import type {
@@ -16,15 +16,19 @@ export const printRoutes = (output: Output, name: string | undefined): Promise<E
     const { zone, domain } = await readZoneState(context, name);
     const found = await lookAtDiscovery(client, zone);
     if (found === undefined) {
-      throw new ClientError(EXIT.failed, `Cannot look into ${domain}: nobody in it answers`, {
-        expectation: `a worker on its border; "zonewright node list ${zone}" says which machines run`,
-      });
+      throw new ClientError(
+        EXIT.failed,
+        `Cannot inspect ${domain}: the zone's Temporal worker is not responding`,
+        {
+          expectation: `a running border; "zonewright node list ${zone}" shows the state of the machines`,
+        },
+      );
     }
     output.result({ format: 'routes/1', zone, ...found }, routesText(domain, found));
     return EXIT.done;
   });
 
-/** What is wrong comes last, where people look first. */
+/** Problems come last, where they are easiest to see in a terminal. */
 export function routesText(domain: string, state: DiscoveryState): string {
   const { services, routers, nodeRouters, frozen, problems, certificates = {} } = state;
   const rows = Object.entries(services).map(([service, view]) => [
@@ -32,19 +36,19 @@ export function routesText(domain: string, state: DiscoveryState): string {
     reachedBy(service, view),
     Object.entries(view.hosts)
       .map(([number, address]) => `@${number} ${address}`)
-      .join(', ') || 'nobody',
+      .join(', ') || 'none',
   ]);
   const list = (title: string, lines: readonly string[]) =>
     lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];
   return [
     `${domain}:`,
-    rows.length === 0 ? 'No service is routed' : table(['service', 'reached by', 'instances'], rows),
+    rows.length === 0 ? 'No services are routed' : table(['service', 'reached by', 'instances'], rows),
     ...list('routers:', [
       ...Object.entries({ ...routers, ...nodeRouters?.late }).map(
         ([id, report]) => `${id}  ${routerText(report)}`,
       ),
       ...(nodeRouters
-        ? [`${nodeRouters.upToDate} of ${nodeRouters.count} routers on workers are up to date`]
+        ? [`${nodeRouters.upToDate} of ${nodeRouters.count} routers on worker nodes are up to date`]
         : []),
     ]),
     ...list(
@@ -52,7 +56,7 @@ export function routesText(domain: string, state: DiscoveryState): string {
       Object.entries(certificates).map(([host, one]) => `${host}  ${certificateText(one)}`),
     ),
     ...list(
-      'all presence is lost, so nothing is taken out:',
+      'routes frozen because all registrations were lost:',
       frozen.map((service) => service),
     ),
     ...list(
@@ -64,19 +68,19 @@ export function routesText(domain: string, state: DiscoveryState): string {
 
 const reachedBy = (service: string, { scheme, names, hostPort, signIn }: ServiceView): string =>
   scheme !== 'tcp'
-    ? `${[service, ...names].join(', ')}${signIn ? ' (signed in)' : ''}`
+    ? `${[service, ...names].join(', ')}${signIn ? ' (sign-in required)' : ''}`
     : hostPort === undefined
-      ? 'nobody outside'
+      ? 'internal only'
       : `TCP port ${hostPort}`;
 
 function certificateText({ notAfter, error, retryAt }: PublicCertificate): string {
   const until = notAfter === undefined ? 'none yet' : `until ${notAfter.slice(0, 10)}`;
-  return error === undefined ? until : `${until}; asked again at ${retryAt}: ${error}`;
+  return error === undefined ? until : `${until}; next attempt at ${retryAt}: ${error}`;
 }
 
 function routerText(report: RouterReport | null): string {
-  if (report === null) return 'silent';
+  if (report === null) return 'not reporting';
   const { revision, drained, at, error } = report;
-  const old = drained < revision ? `, still routes by ${drained}` : '';
+  const old = drained < revision ? `, still serving connections with revision ${drained}` : '';
   return `revision ${revision}${old}, ${at.slice(11, 19)} UTC${error === undefined ? '' : `: ${error}`}`;
 }

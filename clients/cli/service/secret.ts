@@ -1,33 +1,36 @@
-/** `zonewright secret`: values that services find as files, and that nobody else reads. */
-import type { Command } from 'commander';
+/** `zonewright secret`: manages encrypted values that services receive as files. */
+import type { CliCommand } from '../shared/command.ts';
 import { table, verb, type Output } from '../../terminal/output.ts';
 import { warnUnreadable } from '../../unreadable.ts';
 
-const NAME = 'e.g. database-password; "secrets" of a service names it';
+const NAME = 'secret name, as listed under "secrets" in a service';
 
-export function addSecretCommands(program: Command): void {
-  const secret = program.command('secret').description('secrets of services: set, list, remove');
+export function addSecretCommands(program: CliCommand): void {
+  const secret = program.command('secret').description('manage the secrets that services use');
 
   secret
     .command('set')
     .argument('<secret>', NAME)
     .option(
       '--file <file>',
-      'take the value from this file as it is; from stdin without it, but for a last line end',
+      'read the exact value from this file (default: stdin, without the trailing newline)',
     )
-    .description('keep a value, sealed; "service apply" brings it to the services that name it')
+    .description('encrypt and store a secret; the next "service apply" delivers it to services')
+    .example('secret set database-password --file password.txt')
     .action(verb(set));
 
   secret
     .command('list')
-    .description('secrets, their versions and who uses them; never values')
+    .description('list secrets, their versions and the services that use them (never values)')
+    .example('secret list')
     .action(verb(list));
 
   secret
     .command('rm')
     .argument('<secret>', NAME)
-    .option('--yes', 'do not ask')
-    .description('remove a secret that no service uses, with all of its values')
+    .option('--yes', 'do not ask for confirmation')
+    .description('delete an unused secret and all its versions')
+    .example('secret rm database-password')
     .action(verb(remove));
 }
 
@@ -40,7 +43,7 @@ async function set(output: Output, name: string, { file }: { readonly file?: str
   const { version, setAt, setBy } = await setSecret(context, name, await readValue(name, file), actor());
   output.result(
     { format: 'set-secret/1', name, version, setAt, setBy },
-    `${name} is kept as version ${version}; services that run have it once they are applied again`,
+    `Stored ${name} as version ${version}; run "zonewright service apply" to deliver it to running services`,
   );
 }
 
@@ -66,7 +69,7 @@ async function list(output: Output): Promise<void> {
     { format: 'secrets/1', secrets },
     rows.length > 0
       ? table(['secret', 'version', 'set (UTC)', 'by', 'used by'], rows)
-      : 'No secret; "zonewright secret set" keeps one',
+      : 'No secrets; store one with "zonewright secret set"',
   );
 }
 
@@ -77,7 +80,7 @@ async function remove(output: Output, name: string, { yes }: { readonly yes?: bo
   const { confirm } = await import('../../terminal/confirm.ts');
   const context = loadContext();
   await mustBeUnused(context, name);
-  await confirm(output, { question: `Remove secret "${name}" with all of its values?`, yes });
+  await confirm(output, { question: `Remove secret "${name}" and all its versions?`, yes });
   await removeSecret(context, name);
   output.result({ format: 'removed-secret/1', name }, `${name} is removed`);
 }

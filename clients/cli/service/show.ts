@@ -1,4 +1,4 @@
-/** `zonewright service show`: how a service is reached, and how each of its instances is. */
+/** `zonewright service show`: prints a service's URLs and the health of its instances. */
 import { ClientError } from '../../../connections/errors.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import { instancesText, type InstanceState } from '../../../domain/services/state/instances.ts';
@@ -11,10 +11,10 @@ import { lookAtService } from '../../zones/inspect.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {
-  const ground = await readZoneState(loadContext(), name);
-  const { recorded: all, zone, domain } = ground;
+  const state = await readZoneState(loadContext(), name);
+  const { recorded: all, zone, domain } = state;
   const recorded = mustKnow(all, service, zone);
-  const urls = urlsOf(service, recorded.definition, ground);
+  const urls = urlsOf(service, recorded.definition, state);
   const instances = await instancesOf(output, zone, service);
   output.result(
     { format: 'service/1', zone, service, ...recorded, urls, instances: instances ?? null },
@@ -22,7 +22,7 @@ export async function printService(output: Output, name: string, service: string
   );
 }
 
-/** The record is worth showing also where nobody can say more. */
+/** Returns undefined if the zone cannot be reached, so that the stored definition is still shown. */
 async function instancesOf(output: Output, zone: string, service: string) {
   try {
     return await withTemporal(({ client }) => lookAtService(client, zone, service));
@@ -33,7 +33,7 @@ async function instancesOf(output: Output, zone: string, service: string) {
   }
 }
 
-interface Shown {
+interface ServiceDetails {
   readonly service: string;
   readonly domain: string;
   readonly recorded: RecordedService;
@@ -41,18 +41,18 @@ interface Shown {
   readonly instances: readonly InstanceState[] | undefined;
 }
 
-function serviceText({ service, domain, recorded, urls, instances }: Shown): string {
+function serviceText({ service, domain, recorded, urls, instances }: ServiceDetails): string {
   const { generations, version, operation, at, spec, definition } = recorded;
   const known = generations.map((one) => instancesText(service, one)).join(' and ');
   return [
     `${service} of ${domain}: ${known}, version ${version}`,
-    `reached    ${urls.length > 0 ? urls.join('\n           ') : 'not from outside'}`,
+    `URLs       ${urls.length > 0 ? urls.join('\n           ') : 'none (internal only)'}`,
     `changed    ${at} by ${operation}`,
     '',
     instances === undefined
-      ? 'How its instances are is unknown: nobody in the zone answers'
+      ? "Instance status is unknown: the zone's Temporal worker is not responding"
       : table(
-          ['instance', 'node', 'address', 'is', 'restarts'],
+          ['instance', 'node', 'address', 'status', 'restarts'],
           instances.map((one) => [
             `@${one.instance}`,
             one.node || '-',
@@ -66,13 +66,13 @@ function serviceText({ service, domain, recorded, urls, instances }: Shown): str
       ? []
       : [
           table(
-            ['secret', 'version', 'seen at'],
+            ['secret', 'version', 'mounted at'],
             spec.secrets.map((one) => [one.name, one.version ?? '', seenAt(one)]),
           ),
           '',
         ]),
     spec.containers.length === 0
-      ? `unit ${service}@.service of the machines' image, port ${definition.port}`
+      ? `systemd unit ${service}@.service in the machine image, port ${definition.port}`
       : table(
           ['container', 'image', 'port'],
           spec.containers.map(({ name, image, port }) => [name, image, String(port ?? '')]),

@@ -1,4 +1,4 @@
-/** `zonewright aws setup`: an empty account gets what zonewright needs, by a plan. */
+/** `zonewright aws setup`: prepares an AWS account through a CloudFormation change set. */
 import type { Change, CloudFormationClient, StackEvent } from '@aws-sdk/client-cloudformation';
 import { stringify } from 'yaml';
 import type { AwsClients } from '../../../connections/aws.ts';
@@ -35,14 +35,14 @@ export async function setUp(output: Output, options: SetupOptions): Promise<void
   });
 }
 
-interface Means {
+interface SetupClients {
   readonly context: ZonewrightContext;
   readonly aws: AwsClients;
   readonly cloudFormation: CloudFormationClient;
 }
 
-async function propose(output: Output, means: Means, options: SetupOptions): Promise<void> {
-  const { context, aws, cloudFormation } = means;
+async function propose(output: Output, clients: SetupClients, options: SetupOptions): Promise<void> {
+  const { context, aws, cloudFormation } = clients;
   const { carryOutChanges, forget } = await import('../../setup/change-set.ts');
   const { proposeSetup, setupOf } = await import('../../setup/account.ts');
   const setup = await setupOf(cloudFormation, aws, context);
@@ -58,7 +58,7 @@ async function propose(output: Output, means: Means, options: SetupOptions): Pro
     result.changes.map(({ change, type, name }) => [change, type, name]),
   );
   if (proposed.id === undefined) {
-    output.result(result, `Account ${accountId} has all that zonewright needs`);
+    output.result(result, `Account ${accountId} is already set up`);
     return;
   }
   if (options.plan) {
@@ -68,7 +68,7 @@ async function propose(output: Output, means: Means, options: SetupOptions): Pro
   }
   output.progress(plan);
   try {
-    await confirm(output, { question: `Change this in account ${accountId}?`, yes: options.yes });
+    await confirm(output, { question: `Apply these changes to account ${accountId}?`, yes: options.yes });
   } catch (error) {
     await forget(cloudFormation, proposed);
     throw error;
@@ -82,7 +82,7 @@ async function propose(output: Output, means: Means, options: SetupOptions): Pro
   output.result({ ...result, nameServers }, steps);
 }
 
-/** What an earlier `--trust` left in the stack. */
+/** The principals that an earlier `--trust` stored in the stack. */
 async function trustedBy(cloudFormation: CloudFormationClient): Promise<string[]> {
   const { settledStack } = await import('../../setup/change-set.ts');
   const { STACK, TRUSTED } = await import('../../../domain/iam/account-stack.ts');
@@ -90,14 +90,14 @@ async function trustedBy(cloudFormation: CloudFormationClient): Promise<string[]
   return Parameters.find(({ ParameterKey }) => ParameterKey === TRUSTED)?.ParameterValue?.split(',') ?? [];
 }
 
-/** `Add`, `AWS::IAM::Role`, `AwsRole` are `add`, `IAM role`, `zonewright-worker-aws`. */
+/** Builds the JSON result. `Add`, `AWS::IAM::Role`, `AwsRole` become `add`, `IAM role`, `zonewright-worker-aws`. */
 const documentOf = ({ accountId, template, present }: Setup, { changes }: ChangeSet) => ({
   format: 'setup/1' as const,
   accountId,
   present,
   changes: changes.map(({ ResourceChange: change = {} }: Change) => {
     const {
-      LogicalResourceId: part = '',
+      LogicalResourceId: logicalId = '',
       ResourceType: type = '',
       Action: action = '',
       Replacement,
@@ -105,23 +105,23 @@ const documentOf = ({ accountId, template, present }: Setup, { changes }: Change
     return {
       change: Replacement === 'True' ? 'replace' : action.toLowerCase(),
       type: type.replace(/^AWS::/, '').replace('::', ' '),
-      name: nameOf(template.Resources[part]?.Properties) ?? change.PhysicalResourceId ?? part,
+      name: nameOf(template.Resources[logicalId]?.Properties) ?? change.PhysicalResourceId ?? logicalId,
     };
   }),
 });
 
-/** What people know a part by. */
+/** The name that a resource's properties give it, such as `RoleName`. */
 const nameOf = (properties: Readonly<Record<string, unknown>> = {}): string | undefined =>
   Object.entries(properties).find(
     (entry): entry is [string, string] => /^(\w*Name|Bucket)$/.test(entry[0]) && typeof entry[1] === 'string',
   )?.[1];
 
 const lineOf = ({
-  LogicalResourceId: part,
+  LogicalResourceId: logicalId,
   ResourceStatus: status,
   ResourceStatusReason: why,
 }: StackEvent): string =>
-  [`${part}: ${status?.toLowerCase().replaceAll('_', ' ')}`, why].filter(Boolean).join(', ');
+  [`${logicalId}: ${status?.toLowerCase().replaceAll('_', ' ')}`, why].filter(Boolean).join(', ');
 
 /** What is left for the user to do. `aws.roles` is printed only if a principal is trusted to assume those roles. */
 function nextSteps(
@@ -137,13 +137,13 @@ function nextSteps(
   });
   const records = zoneFileLines(delegationRecord(environment.domain, servers));
   return [
-    ...(records.length === 0 ? [] : ['Put these records into the parent domain:', '', ...records, '']),
-    'Put this into the context of people and workers:',
+    ...(records.length === 0 ? [] : ['Add these records to the parent domain:', '', ...records, '']),
+    'Add this to the context file of every user and Temporal worker:',
     '',
     settings,
     trusted.length > 0
       ? `Workers with these settings must run as ${trusted.join(' or ')}, or with their own instance profile.`
       : 'On EC2, give each worker the instance profile "zonewright-worker-<host>". To use these roles elsewhere, run this command again with --trust.',
-    'Then "zonewright doctor" says what is still missing.',
+    'Then run "zonewright doctor" to see what is still missing.',
   ].join('\n');
 }

@@ -1,27 +1,38 @@
-/** `zonewright aws`: what an AWS account must allow. */
-import { Option, type Command } from 'commander';
+/** `zonewright aws`: sets up an AWS account and prints the IAM policies. */
+import { Option } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import { POLICY_HOSTS, type PolicyHost } from '../../../domain/aws/worker-roles.ts';
 import { verb, type Output } from '../../terminal/output.ts';
 import type { SetupOptions } from './aws-setup.ts';
 
-export function addAwsCommands(program: Command): void {
-  const aws = program.command('aws').description('the AWS account: what workers may do in it');
+export function addAwsCommands(program: CliCommand): void {
+  const aws = program.command('aws').description('set up an AWS account and print IAM policies');
   aws
     .command('policy')
     .addOption(
-      new Option('--host <host>', 'of these workers only; zone: the most that machines may').choices(
-        POLICY_HOSTS,
-      ),
+      new Option(
+        '--host <host>',
+        'only the policies of this worker role; "zone" is the permissions boundary of zone machines',
+      ).choices(POLICY_HOSTS),
     )
-    .description('print the IAM policies that workers need, as JSON')
+    .description('print the IAM policies that the Temporal workers need, as JSON')
+    .example('aws policy --host aws')
     .action(verb(policy));
   aws
     .command('setup')
-    .option('--trust <arn...>', 'who may take on the roles of workers, beside EC2 instances')
-    .option('--template', 'print the template of CloudFormation and change nothing')
-    .option('--plan', 'show what would change and change nothing')
-    .option('-y, --yes', 'do not ask')
-    .description('make what an account needs before its first zone: store, key, domain, policies and roles')
+    .option(
+      '--trust <arn...>',
+      'IAM principals that may assume the worker roles, in addition to EC2 instances',
+    )
+    .option('--template', 'print the CloudFormation template and change nothing')
+    .option('--plan', 'preview the changes without applying them')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .description('create the S3 bucket, KMS key, hosted zone, and IAM policies and roles that zones need')
+    .example('aws setup --plan', 'Preview the changes')
+    .example(
+      'aws setup --trust arn:aws:iam::123456789012:role/ops',
+      'Set up the account for workers that run outside EC2',
+    )
     .action(
       verb(async (output, options: SetupOptions) => (await import('./aws-setup.ts')).setUp(output, options)),
     );

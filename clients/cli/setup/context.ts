@@ -1,13 +1,14 @@
-/** `zonewright context`: which Temporal, AWS account and zone store the other commands talk to. */
-import type { Command } from 'commander';
+/** `zonewright context`: selects the Temporal server, AWS account and zone store that other commands use. */
+import type { CliCommand } from '../shared/command.ts';
 import { table, verb } from '../../terminal/output.ts';
 
-export function addContextCommands(program: Command): void {
-  const context = program.command('context').description('connections that commands use, as in kubectl');
+export function addContextCommands(program: CliCommand): void {
+  const context = program.command('context').description('select the Temporal server and AWS account to use');
 
   context
     .command('list')
-    .description('list the contexts there are')
+    .description('list contexts')
+    .example('context list')
     .action(
       verb(async (output) => {
         const { configHome, contextNames, currentContextName } =
@@ -15,15 +16,16 @@ export function addContextCommands(program: Command): void {
         const current = currentContextName();
         const contexts = contextNames().map((name) => ({ name, current: name === current }));
         const rows = contexts.map(({ name, current: is }) => [is ? '*' : '', name]);
-        const none = `No context yet: run "zonewright init" or "zonewright sandbox up", or put one into "${configHome()}/contexts"`;
+        const none = `No contexts yet: run "zonewright init" or "zonewright sandbox up", or add a file to "${configHome()}/contexts"`;
         output.result({ format: 'contexts/1', contexts }, rows.length > 0 ? table(['', 'name'], rows) : none);
       }),
     );
 
   context
     .command('use')
-    .argument('<context>')
-    .description('use this context from now on')
+    .argument('<context>', 'context name')
+    .description('set the current context')
+    .example('context use prod')
     .action(
       verb(async (output, name: string) => {
         const { useContext } = await import('../../../connections/contexts.ts');
@@ -34,14 +36,15 @@ export function addContextCommands(program: Command): void {
 
   context
     .command('show')
-    .argument('[context]')
-    .description('show a context, the current one by default')
+    .argument('[context]', 'context name (default: the current context)')
+    .description("print a context's settings, without credentials")
+    .example('context show')
     .action(
       verb(async (output, name: string | undefined) => {
         const { loadContext } = await import('../../../connections/contexts.ts');
         const { stringify } = await import('yaml');
         const { aws, ...rest } = loadContext(name);
-        // Credentials of the sandbox are a secret like any other.
+        // Never print credentials, not even the sandbox's.
         const { credentials: _secret, ...place } = aws;
         const shown = { ...rest, aws: place };
         output.result({ format: 'context/1', ...shown }, stringify(shown));

@@ -1,21 +1,23 @@
-/** `zonewright doctor`: everything that an environment lacks, before anything is made in it. */
-import { Option, type Command } from 'commander';
+/** `zonewright doctor`: checks an environment's prerequisites without changing anything. */
+import { Option } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { WORKER_ROLES, type WorkerRole } from '../../../domain/aws/worker-roles.ts';
 import { table, verb, type Output } from '../../terminal/output.ts';
 
-export function addDoctorCommand(program: Command): void {
+export function addDoctorCommand(program: CliCommand): void {
   program
     .command('doctor')
-    .argument('[file]', 'a zone file that the account shall have room for')
+    .argument('[file]', "also check that the account's quotas allow the zone in this zone file")
     .addOption(
-      new Option('--host <host>', 'look at the permissions of these workers only').choices(WORKER_ROLES),
+      new Option('--host <host>', 'check only the permissions of this worker role').choices(WORKER_ROLES),
     )
-    .description('say all that is missing in the account and around it; change nothing')
-    .action(verb(examineAll));
+    .description('check the AWS account, DNS and Temporal, and list what is missing')
+    .example('doctor zone.yaml')
+    .action(verb(runChecks));
 }
 
-async function examineAll(
+async function runChecks(
   output: Output,
   file: string | undefined,
   { host }: { readonly host?: WorkerRole },
@@ -29,7 +31,7 @@ async function examineAll(
     skipped.some(({ check }) => check === name) ? 'not fully checked' : 'good';
   const rows = checks.map(({ check, passed }) => [check, passed ? good(check) : 'something is missing']);
   const notChecked = skipped.map(({ check, reason }) => `- ${check}: ${reason}`);
-  const nothing = skipped.length === 0 ? 'Nothing is missing' : 'Nothing is missing in what was checked';
+  const nothing = skipped.length === 0 ? 'Nothing is missing' : 'Nothing is missing in the checks that ran';
   const missing = shortfalls.map(
     ({ path, value, expected }) => `- ${path}: ${JSON.stringify(value)}\n  expected ${expected}`,
   );

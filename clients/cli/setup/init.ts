@@ -1,6 +1,7 @@
-/** `zonewright init`: writes the files of a new project and says what to do next. */
+/** `zonewright init`: writes the files of a new project and prints the next steps. */
 import { createInterface } from 'node:readline/promises';
-import { Option, type Command } from 'commander';
+import { Option } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
 import type { Project } from '../../project/create-project.ts';
 import type { ProjectOptions } from '../../project/settings.ts';
@@ -20,7 +21,7 @@ const commaList = (text: string, earlier: readonly string[] = []): string[] => [
   ...text.split(',').map((item) => item.trim()),
 ];
 
-export function addInitCommand(program: Command): void {
+export function addInitCommand(program: CliCommand): void {
   const init = program
     .command('init')
     .argument('[directory]', 'where to write zone.yaml and services.yml', '.')
@@ -29,7 +30,7 @@ export function addInitCommand(program: Command): void {
     .option('--name <name>', "name of the environment and its context (default: the domain's first label)")
     .option(
       '--availability-zones <names>',
-      "three, separated by commas (default: the region's first)",
+      "three comma-separated availability zones (default: the region's first three)",
       commaList,
     )
     .option('--ssh-from <cidrs>', 'IPv4 ranges that may connect by SSH (default: none)', commaList)
@@ -39,14 +40,16 @@ export function addInitCommand(program: Command): void {
     .option('--namespace <name>', 'Temporal namespace (default: default)')
     .option(
       '--zone-proxy <host:port>',
-      'where zones reach the zone proxy (default: zone-proxy.<domain>:7234)',
+      'address at which zones reach the zone proxy (default: zone-proxy.<domain>:7234)',
     );
   const awsOptions = init.options.map((option) => option.attributeName());
   init
     .addOption(
-      new Option('--sandbox', 'a project for the local sandbox instead of AWS').conflicts(awsOptions),
+      new Option('--sandbox', 'create a project for the local sandbox instead of AWS').conflicts(awsOptions),
     )
-    .description('write a new project: a context, a zone file and a services file')
+    .description('create a project: a context, a zone file and a services file')
+    .example('init --region eu-central-1 --domain prod.example.com')
+    .example('init demo --sandbox', 'Create a project for the local sandbox in ./demo')
     .action(verb(initProject));
 }
 
@@ -82,7 +85,7 @@ async function forSandbox(directory: string): Promise<Project> {
 async function forAws(output: Output, directory: string, options: InitOptions): Promise<Project> {
   const { checkDirectory, createAwsProject } = await import('../../project/create-project.ts');
   const { checkOptions } = await import('../../project/settings.ts');
-  // Before any question, so that the answers are not typed in vain.
+  // Validate before prompting, so that the user does not type answers only to get an error.
   checkOptions(options);
   checkDirectory(directory);
   return createAwsProject(directory, { ...options, ...(await askForMissing(output, options)) });

@@ -1,15 +1,20 @@
-/** `zonewright toolchain`: the pinned servers that the sandbox and the tests run on. */
-import type { Command } from 'commander';
+/** `zonewright toolchain`: installs the pinned programs that the sandbox and the tests use. */
+import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { table, verb } from '../../terminal/output.ts';
 
-export function addToolchainCommands(program: Command): void {
-  const toolchain = program.command('toolchain').description('pinned servers that the sandbox runs on');
+export function addToolchainCommands(program: CliCommand): void {
+  const toolchain = program
+    .command('toolchain')
+    .description('install the pinned programs that the sandbox needs');
 
   toolchain
     .command('install')
-    .argument('[tools...]', 'names of tools; all of them by default')
-    .description('obtain tools: from a variable, PATH, the cache, their release or their registry')
+    .argument('[tools...]', 'tool names (default: all)')
+    .description(
+      'find tools in environment variables, PATH or the cache, and download or build the missing ones',
+    )
+    .example('toolchain install temporal etcd')
     .action(
       verb(async (output, tools: string[]) => {
         const { obtainAll, outlook } = await import('../../../toolchain/index.ts');
@@ -25,7 +30,8 @@ export function addToolchainCommands(program: Command): void {
 
   toolchain
     .command('status')
-    .description('where each tool is now')
+    .description("show each tool's version and location")
+    .example('toolchain status')
     .action(
       verb(async (output) => {
         const { status } = await import('../../../toolchain/index.ts');
@@ -41,16 +47,16 @@ export function addToolchainCommands(program: Command): void {
     );
 }
 
-async function toolNames(asked: readonly string[]) {
+async function toolNames(requested: readonly string[]) {
   const { TOOLS } = await import('../../../toolchain/index.ts');
   const known = Object.keys(TOOLS) as (keyof typeof TOOLS)[];
-  const unknown = asked.find((name) => !(name in TOOLS));
+  const unknown = requested.find((name) => !(name in TOOLS));
   if (unknown !== undefined) {
     const { nearestWord } = await import('../../../domain/text/spelling.ts');
     const near = nearestWord(unknown, known);
     throw new ClientError(EXIT.usage, `Cannot install "${unknown}": there is no such tool`, {
-      expectation: near === undefined ? `some of ${known.join(', ')}` : `"${near}"?`,
+      expectation: near === undefined ? `any of ${known.join(', ')}` : `did you mean "${near}"?`,
     });
   }
-  return asked.length === 0 ? known : known.filter((name) => asked.includes(name));
+  return requested.length === 0 ? known : known.filter((name) => requested.includes(name));
 }

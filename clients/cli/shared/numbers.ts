@@ -1,26 +1,26 @@
-/** Numbers that people give as options. */
+/** Parsers for numeric options. */
 import { InvalidArgumentError } from 'commander';
 
-/** Reads a number of digits alone, within bounds. */
+/** Returns a parser for decimal integers within the bounds, inclusive. */
 export const whole =
-  (least: number, most = Number.MAX_SAFE_INTEGER, expected = 'a whole number') =>
+  (min: number, max = Number.MAX_SAFE_INTEGER, expected = 'a whole number') =>
   (text: string): number => {
     const number = /^(0|[1-9]\d*)$/.test(text) ? Number(text) : Number.NaN;
-    if (number >= least && number <= most) return number;
+    if (number >= min && number <= max) return number;
     throw new InvalidArgumentError(`Expected ${expected}.`);
   };
 
-/** More machines, instances or revisions than this nobody means. */
-const MOST = 9_999;
+/** Upper bound for counts of machines, instances and revisions. A larger value is almost certainly a typo. */
+const MAX_COUNT = 9_999;
 
 export const portNumber = whole(1, 65_535, 'a port from 1 to 65535');
-export const wholeNumber = whole(0, MOST);
-/** With or without the sign: `25` or `25%`. */
+export const wholeNumber = whole(0, MAX_COUNT);
+/** Accepts `25` or `25%`. */
 export const percent = (text: string): number => wholePercent(text.replace(/%$/, ''));
 const wholePercent = whole(0, 100, 'a percentage from 0 to 100');
-export const count = whole(1, MOST, 'a whole number of at least 1');
+export const count = whole(1, MAX_COUNT, 'a whole number of at least 1');
 
-/** A number, or a percentage as it is written. */
+/** Parses a count. A percentage is returned unchanged, as a string. */
 export const countOrPart = (text: string): number | string =>
-  /^([1-9]\d?|100)%$/.test(text) ? text : orPart(text);
-const orPart = whole(1, MOST, 'a whole number of at least 1, or a percentage, e.g. 25%');
+  /^([1-9]\d?|100)%$/.test(text) ? text : parseBatchCount(text);
+const parseBatchCount = whole(1, MAX_COUNT, 'a whole number of at least 1, or a percentage, e.g. 25%');

@@ -1,26 +1,27 @@
-/** Verbs that start an operation: all that differs between them is what they ask for. */
-import type { Command } from 'commander';
+/** Shared setup for the commands that start or plan an operation. */
+import type { CliCommand } from './command.ts';
 import { verb } from '../../terminal/output.ts';
 import { withStartOptions, type StartOptions } from './operation-options.ts';
 import type { Prepare } from './perform.ts';
 
-/** Gives a command the options of every start, and lets it start what `prepare` asks for. */
+/** Adds the common operation options to a command, and an action that starts the request from `prepare`. */
 export const startsOperation = <A extends readonly unknown[]>(
-  command: Command,
+  command: CliCommand,
   prepare: Prepare<A>,
-): Command => performs(withStartOptions(command), prepare, (args) => args.at(-1) as StartOptions);
+): CliCommand => setAction(withStartOptions(command), prepare, (args) => args.at(-1) as StartOptions);
 
-/** A command that says what another would do. */
+/** Adds an action that only prints the plan of the request from `prepare`. */
 export const plansOperation = <A extends readonly unknown[]>(
-  command: Command,
+  command: CliCommand,
   prepare: Prepare<A>,
-): Command => performs(command, prepare, (args) => ({ plan: true, svg: (args.at(-1) as StartOptions).svg }));
+): CliCommand =>
+  setAction(command, prepare, (args) => ({ plan: true, svg: (args.at(-1) as StartOptions).svg }));
 
-const performs = <A extends readonly unknown[]>(
-  command: Command,
+const setAction = <A extends readonly unknown[]>(
+  command: CliCommand,
   prepare: Prepare<A>,
   optionsOf: (args: A) => StartOptions,
-): Command =>
+): CliCommand =>
   command.action(
     verb(async (output, ...args: A) => {
       const { perform } = await import('./perform.ts');

@@ -1,5 +1,6 @@
-/** Options that every verb has which starts or follows an operation. */
-import { InvalidArgumentError, Option, type Command } from 'commander';
+/** Options shared by the commands that start or follow an operation. */
+import { InvalidArgumentError, Option } from 'commander';
+import type { CliCommand } from './command.ts';
 import { YEAR } from '../../../domain/durations.ts';
 import { durationMs, durationOrZeroMs } from '../../duration.ts';
 import { START_OPTIONS } from '../../requests/start-options.ts';
@@ -7,29 +8,44 @@ import { START_OPTIONS } from '../../requests/start-options.ts';
 export interface StartOptions {
   readonly detach?: boolean;
   readonly wait?: number;
-  /** Of verbs whose plans have a picture: that instead, and nothing is started. */
+  /** Print the plan as an SVG image and start nothing. Only some commands offer this. */
   readonly svg?: true | undefined;
   readonly plan?: boolean;
   readonly yes?: boolean;
-  /** Not now, but at this interval; only where a schedule may start it. */
+  /** Create a schedule with this interval in milliseconds instead of running now. Only some commands offer this. */
   readonly every?: number;
-  /** Also says what its machines write; only where they write something. */
+  /** Also print the logs of the operation's machines. Only `image bake` offers this. */
   readonly log?: boolean;
 }
 
-export function withStartOptions(command: Command): Command {
-  command.option('--plan', 'only say what would be done').option('--yes', 'approve the plan as it is shown');
-  for (const { name, value, about } of START_OPTIONS)
-    command.option(value === undefined ? `--${name}` : `--${name} ${value}`, about);
-  return withFollowOptions(command).option('--detach', 'return the id of the operation at once');
+/** Help heading of the options that every command that starts an operation accepts. */
+export const OPERATION_OPTIONS_HEADING = 'Operation options:';
+
+export function withStartOptions(command: CliCommand): CliCommand {
+  const options = [
+    new Option('--plan', 'print the plan and change nothing'),
+    new Option('--yes', 'approve the plan without a prompt'),
+    ...START_OPTIONS.map(
+      ({ name, value, about }) => new Option(value === undefined ? `--${name}` : `--${name} ${value}`, about),
+    ),
+    waitOption(),
+    new Option('--detach', 'print the operation id and return without waiting'),
+  ];
+  for (const option of options) command.addOption(option.helpGroup(OPERATION_OPTIONS_HEADING));
+  return command;
 }
 
-export const withFollowOptions = (command: Command): Command =>
-  command.option('--wait <duration>', 'stop following after this long, e.g. 10m; exit code 4', parseDuration);
+export const withFollowOptions = (command: CliCommand): CliCommand => command.addOption(waitOption());
 
-/** Of verbs that tell a running operation something. */
+const waitOption = (): Option =>
+  new Option(
+    '--wait <duration>',
+    'stop following after this long and exit with 4; the operation keeps running',
+  ).argParser(parseDuration);
+
+/** `--reason` for commands that change an existing operation, schedule or backup. */
 export const reasonOption = (): Option =>
-  new Option('--reason <text>', 'why; kept in the record').default('', 'none');
+  new Option('--reason <text>', 'reason to record with this action').default('', 'none');
 
 export function parseDuration(text: string): number {
   const value = durationMs(text);
@@ -39,5 +55,5 @@ export function parseDuration(text: string): number {
 
 export const parseDurationOrZero = (text: string): number => durationOrZeroMs(text) ?? parseDuration(text);
 
-/** How far back logs are read. journalctl refuses a time before 1970. */
+/** Parses `--since` for logs, capped at 50 years because journalctl rejects times before 1970. */
 export const parseLookBack = (text: string): number => Math.min(parseDuration(text), 50 * YEAR);

@@ -1,4 +1,4 @@
-/** Shows what would be done, has it approved, and then starts and follows it. */
+/** Shows an operation's plan, gets approval, then starts and follows the operation. */
 import type { Client } from '@temporalio/client';
 import { loadContext, type ZonewrightContext } from '../../../connections/contexts.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
@@ -13,10 +13,10 @@ import { approve, carryOut, type Wish } from './run-operation.ts';
 import type { StartOptions } from './operation-options.ts';
 import { toolResolver } from './tools.ts';
 
-/** What a verb asks for: one operation, or several one after the other. */
+/** One operation, or several that run in sequence. */
 export type Asked = OperationRequest | readonly OperationRequest[];
 
-/** Takes the arguments of a command and then its options. Changes nothing. */
+/** Builds the request from a command's arguments and options. Must not change anything. */
 export type Prepare<A extends readonly unknown[]> = (sources: Sources, ...args: A) => Promise<Asked>;
 
 export async function perform(
@@ -24,9 +24,9 @@ export async function perform(
   options: StartOptions,
   prepare: (sources: Sources) => Promise<Asked>,
 ): Promise<ExitCode> {
-  const asker = { actor: actor(), ...startFields((name) => givenAs(options, name)) };
+  const asker = { actor: actor(), ...startFields((name) => optionValue(options, name)) };
   return withSources(output, async (sources) => {
-    const wish: Wish = { output, sources, asker, options };
+    const invocation: Wish = { output, sources, asker, options };
     const requests = [await prepare(sources)].flat();
     const [only, ...others] = requests;
     if (options.svg && only?.picture) {
@@ -34,19 +34,19 @@ export async function perform(
       return EXIT.done;
     }
     if (options.plan === true) return showPlans(output, requests);
-    if (only === undefined || others.length > 0) return performAll(wish, requests);
-    if (options.every !== undefined) return schedule(wish, only, options.every);
+    if (only === undefined || others.length > 0) return performAll(invocation, requests);
+    if (options.every !== undefined) return schedule(invocation, only, options.every);
     if (only.already !== undefined) {
       output.result({ format: 'outcome/1', operation: null, state: 'done', result: only.already }, only.plan);
       return EXIT.done;
     }
-    await approve(wish, requests);
-    return conclude(output, await carryOut(wish, only), options, (result) => only.done(result));
+    await approve(invocation, requests);
+    return conclude(output, await carryOut(invocation, only), options, (result) => only.done(result));
   });
 }
 
-/** An option's value, by the name that commander gives to it. */
-function givenAs(options: object, name: string): string | undefined {
+/** Reads an option by its flag name; commander stores it in camel case. */
+function optionValue(options: object, name: string): string | undefined {
   const attribute = name.replaceAll(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
   const value = (options as Readonly<Record<string, unknown>>)[attribute];
   return value === undefined ? undefined : String(value);
@@ -65,13 +65,13 @@ function showPlans(output: Output, requests: readonly OperationRequest[]): ExitC
   return EXIT.done;
 }
 
-/** One after the other, until one fails. Detached ones wait for each other by themselves. */
-async function performAll(wish: Wish, requests: readonly OperationRequest[]): Promise<ExitCode> {
-  const { output, options } = wish;
-  await approve(wish, requests);
+/** Runs the operations in order until one fails. With `--detach` all start at once and queue for the zone lock. */
+async function performAll(invocation: Wish, requests: readonly OperationRequest[]): Promise<ExitCode> {
+  const { output, options } = invocation;
+  await approve(invocation, requests);
   const documents: unknown[] = [];
   const texts: string[] = [];
-  const heard: Output = {
+  const collector: Output = {
     ...output,
     result: (document, text) => {
       documents.push(document);
@@ -80,8 +80,8 @@ async function performAll(wish: Wish, requests: readonly OperationRequest[]): Pr
   };
   let code: ExitCode = EXIT.done;
   for (const request of requests) {
-    const outcome = await carryOut(wish, request);
-    const ended = conclude(heard, outcome, options, (result) => request.done(result));
+    const outcome = await carryOut(invocation, request);
+    const ended = conclude(collector, outcome, options, (result) => request.done(result));
     if (code === EXIT.done) code = ended;
     if (outcome.state === 'failed') break;
   }
@@ -96,20 +96,20 @@ async function schedule(
   request: OperationRequest,
   everyMs: number,
 ): Promise<ExitCode> {
-  const { actor: _person, ...fields } = asker;
+  const { actor: _actor, ...fields } = asker;
   const { id, takesAway } = request;
   if (takesAway !== undefined) output.progress(takesAway);
   const { putSchedule } = await import('../../schedules/put-schedule.ts');
   const { keepSchedule } = await import('../../schedules/kept-schedules.ts');
   const { created, kept } = await putSchedule(await sources.temporal(), request, everyMs, fields);
   await keepSchedule(sources.context, kept);
-  const text = `schedule ${id} ${created ? 'made' : 'changed'}: ${request.type} every ${duration(everyMs)}`;
+  const text = `schedule ${id} ${created ? 'created' : 'updated'}: ${request.type} every ${duration(everyMs)}`;
   const deprecated = deprecatedScheduleFields(request.document);
   output.result({ format: 'scheduled/1', schedule: id, created, everyMs, ...deprecated }, text);
   return EXIT.done;
 }
 
-/** Gives `body` what the current context leads to, each when it is first asked for, and closes it afterwards. */
+/** Runs `body` with a lazily loaded context and Temporal client, and closes the client afterwards. */
 async function withSources<T>(output: Output, body: (sources: Sources) => Promise<T>): Promise<T> {
   let context: ZonewrightContext | undefined;
   let client: Promise<Client> | undefined;

@@ -7,7 +7,7 @@ import type { Outcome } from '../../terminal/conclude.ts';
 import type { Output } from '../../terminal/output.ts';
 import type { StartOptions } from './operation-options.ts';
 
-/** Who wants something done, how, and what they do it with. */
+/** Everything that one CLI invocation needs to start an operation. */
 export interface Wish {
   readonly output: Output;
   readonly sources: Sources;
@@ -15,7 +15,7 @@ export interface Wish {
   readonly options: StartOptions;
 }
 
-/** Where the operation itself asks, nobody is asked here. */
+/** Prints the plans and prompts for approval. With `--ask` there is no prompt, because the operation asks instead. */
 export async function approve(
   { output, options, asker }: Wish,
   requests: readonly OperationRequest[],
@@ -27,26 +27,26 @@ export async function approve(
   if (output.presenter === undefined) output.progress(plans);
   else output.presenter.plan(plans);
   if ('approvedPlan' in asker) {
-    for (const { id } of needing) output.progress(`"zonewright op approve ${id}" lets it go on`);
+    for (const { id } of needing) output.progress(`Approve the plan with "zonewright op approve ${id}"`);
     return;
   }
   await confirm(output, { question: needing.map(({ question }) => question).join(' '), yes: options.yes });
 }
 
-/** Starts what was approved and follows it. */
+/** Starts an approved operation and follows it. Bakes its image first if necessary. */
 export async function carryOut<T extends OperationType>(
-  wish: Wish,
+  invocation: Wish,
   request: OperationRequest<T>,
 ): Promise<Outcome<ResultOf<T>>> {
-  const { output, sources, asker, options } = wish;
+  const { output, sources, asker, options } = invocation;
   if (request.needs !== undefined) {
     const { bake, then } = request.needs;
-    // What comes next needs the image: it is detached once it has begun itself.
-    const baked = await carryOut({ ...wish, options: { ...options, detach: false } }, bake);
+    // The next operation needs the image, so `--detach` applies only after the bake.
+    const baked = await carryOut({ ...invocation, options: { ...options, detach: false } }, bake);
     if (baked.state !== 'done') return baked;
     const next = then(baked.result);
-    await approve(wish, [next]);
-    return carryOut(wish, next);
+    await approve(invocation, [next]);
+    return carryOut(invocation, next);
   }
   const client = await sources.temporal();
   const { follow } = await import('../../terminal/follow.ts');
@@ -56,7 +56,7 @@ export async function carryOut<T extends OperationType>(
     return follow(session, handle, options, output.presenter);
   const ended = new AbortController();
   const logging = request.log(ended.signal).catch((error: unknown) => {
-    sources.progress(`The log cannot be followed: ${String(error)}`);
+    sources.progress(`Cannot follow the log: ${String(error)}`);
   });
   try {
     return await follow(session, handle, { ...options, plain: true });

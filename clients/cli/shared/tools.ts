@@ -1,4 +1,4 @@
-/** Finds what recipes ask for by name: tools, and the agents that run on machines. The toolchain is loaded on first use. */
+/** Resolves the tools and machine agents that recipes refer to by name. The toolchain is loaded on first use. */
 import type { Progress, ToolName } from '../../../toolchain/index.ts';
 import { imagePlatform } from '../../../toolchain/platform.ts';
 import type { ToolResolver } from '../../recipes/sources.ts';
@@ -14,7 +14,7 @@ const toolNames = async (): Promise<readonly string[]> => [
   AGENTS,
 ];
 
-/** @returns a function that gives the path of a tool, which is obtained first if necessary */
+/** @returns a function that returns a tool's path, downloading or building the tool if necessary */
 export const toolResolver = (output: Output): ToolResolver => {
   let onProgress: ((progress: Progress) => void) | undefined;
   const pathOf: ToolResolver = async (name, image) => {

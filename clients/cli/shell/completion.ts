@@ -1,5 +1,7 @@
-/** `zonewright completion <shell>`: a script by which the shell asks this command what may come next. */
-import { Argument, type Command, type Option } from 'commander';
+/** `zonewright completion <shell>`: prints a completion script, and computes the candidates that the script requests. */
+import { Argument, type Option } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
+import { shellWord } from './invocation.ts';
 import { modulePath } from '../../../bin/installation.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import { verb } from '../../terminal/output.ts';
@@ -7,7 +9,7 @@ import { nameOf } from '../op/show.ts';
 
 const SHELLS = { bash, zsh, fish } as const;
 
-/** How each shell wants what it is offered: bash shows words alone. */
+/** Formats a candidate for each shell. Bash cannot show descriptions. */
 const LINES: Readonly<Record<keyof typeof SHELLS, (offer: Offer) => string>> = {
   bash: ({ word }) => word,
   zsh: ({ word, about }) =>
@@ -18,15 +20,16 @@ const LINES: Readonly<Record<keyof typeof SHELLS, (offer: Offer) => string>> = {
   fish: ({ word, about }) => `${word}\t${about}`,
 };
 
-/** The prompt waits no longer, whatever does not answer. */
-const PATIENCE_MS = 2_000;
+/** Longest time that completion may block the prompt. */
+const TIMEOUT_MS = 2_000;
 
-export function addCompletionCommand(program: Command): void {
+export function addCompletionCommand(program: CliCommand): void {
   program
     .command('completion')
-    .addArgument(new Argument('<shell>').choices(Object.keys(SHELLS)))
-    .argument('[words...]', 'instead of the script say what may stand in place of the last of these')
-    .description('print a completion script, e.g. source <(zonewright completion bash)')
+    .addArgument(new Argument('<shell>', 'shell to complete for').choices(Object.keys(SHELLS)))
+    .argument('[words...]', 'used by the script: print the completions of the last word')
+    .description('print a shell completion script')
+    .example('completion bash', 'Print the script; load it with: source <(zonewright completion bash)')
     .action(
       verb(async (output, shell: keyof typeof SHELLS, words: readonly string[]) => {
         if (words.length === 0) {
@@ -34,8 +37,8 @@ export function addCompletionCommand(program: Command): void {
           output.result({ format: 'completion/1', shell, script }, script);
           return;
         }
-        // Ends calls that are under way as well.
-        setTimeout(() => process.exit(), PATIENCE_MS).unref();
+        // Exiting also cancels requests that are still in flight.
+        setTimeout(() => process.exit(), TIMEOUT_MS).unref();
         const offers = await offersFor(program, words);
         const text = offers === 'files' ? ':files' : offers.map(LINES[shell]).join('\n');
         output.result({ format: 'text/1', text }, text);
@@ -43,21 +46,19 @@ export function addCompletionCommand(program: Command): void {
     );
 }
 
-const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
-
 /** Calls this installation directly: the launcher may download Node first, which is too slow for a prompt. */
-function askAs(shell: keyof typeof SHELLS): string {
+function completionCommandLine(shell: keyof typeof SHELLS): string {
   const cache = process.env['NODE_COMPILE_CACHE'];
   const program = [process.execPath, modulePath('clients/cli/main.ts'), 'completion', shell];
   return ['env', ...(cache === undefined ? [] : [`NODE_COMPILE_CACHE=${cache}`]), ...program]
-    .map(quoted)
+    .map(shellWord)
     .join(' ');
 }
 
 function bash(): string {
   return `_zonewright() {
   local IFS=$'\\n' begun=\${COMP_WORDS[COMP_CWORD]}
-  COMPREPLY=($(${askAs('bash')} -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null))
+  COMPREPLY=($(${completionCommandLine('bash')} -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null))
   if [[ \${COMPREPLY[0]} == :files ]]; then
     compopt -o filenames 2>/dev/null
     COMPREPLY=($(compgen -f -- "$begun"))
@@ -70,7 +71,7 @@ function zsh(): string {
   return `#compdef zonewright
 _zonewright() {
   local -a offers
-  offers=("\${(@f)$(${askAs('zsh')} -- "\${(@)words[2,CURRENT]}" 2>/dev/null)}")
+  offers=("\${(@f)$(${completionCommandLine('zsh')} -- "\${(@)words[2,CURRENT]}" 2>/dev/null)}")
   case $offers[1] in
     :files) _files ;;
     ?*) _describe zonewright offers ;;
@@ -82,7 +83,7 @@ compdef _zonewright zonewright`;
 function fish(): string {
   return `function __zonewright_offers
   set -l begun (commandline -ct)
-  set -l offers (${askAs('fish')} -- (commandline -opc)[2..] "$begun" 2>/dev/null)
+  set -l offers (${completionCommandLine('fish')} -- (commandline -opc)[2..] "$begun" 2>/dev/null)
   if test "$offers" = :files
     __fish_complete_path "$begun"
   else
@@ -92,98 +93,95 @@ end
 complete -c zonewright -f -a '(__zonewright_offers)'`;
 }
 
-// What may come next on a command line that is still being typed.
-
 export interface Offer {
   readonly word: string;
   readonly about: string;
 }
 
-/** A command line as far as it is typed. */
-interface Typed {
-  readonly command: Command;
-  /** What its arguments and options have been given, by their names: `zone`, `operation`. */
+/** A partly typed command line. */
+interface PartialCommandLine {
+  readonly command: CliCommand;
+  /** Values typed so far, by placeholder name, e.g. `zone` or `operation`. */
   readonly given: Readonly<Record<string, string>>;
-  /** What the next word belongs to: an option that waits for its value, or the next argument. */
+  /** The option or argument that the next word is a value for. */
   readonly next: Option | Argument | undefined;
 }
 
 /**
- * What may stand in place of the last word.
+ * Returns the completions of the last word.
  *
- * @returns `files` where the shell knows better
+ * @returns `files` if the shell should complete file names
  */
 export async function offersFor(
-  program: Command,
+  program: CliCommand,
   words: readonly string[],
 ): Promise<readonly Offer[] | 'files'> {
-  // Bash makes words of their own of "=" and what follows it.
+  // Bash splits "--flag=value" into three words.
   const typed = words.filter((word) => word !== '=');
-  const begun = typed.at(-1) ?? '';
-  const { command, given, next } = read(program, typed.slice(0, -1));
-  const all = begun.startsWith('-') ? optionsOf(command) : await wordsFor(command, next, given);
-  return all === 'files' ? all : all.filter(({ word }) => word.startsWith(begun));
+  const prefix = typed.at(-1) ?? '';
+  const { command, given, next } = parsePartialLine(program, typed.slice(0, -1));
+  const all = prefix.startsWith('-') ? optionsOf(command) : await wordsFor(command, next, given);
+  return all === 'files' ? all : all.filter(({ word }) => word.startsWith(prefix));
 }
 
-function read(program: Command, words: readonly string[]): Typed {
+function parsePartialLine(program: CliCommand, words: readonly string[]): PartialCommandLine {
   let command = program;
   let waiting: Option | undefined;
-  let place = 0;
+  let position = 0;
   const given: Record<string, string> = {};
   for (const word of words) {
-    const verb = command.commands.find((one) => one.name() === word);
+    const subcommand = command.commands.find((one) => one.name() === word);
     if (waiting !== undefined) {
-      given[nameOfInOffers(waiting)] = word;
+      given[placeholderName(waiting)] = word;
       waiting = undefined;
     } else if (word.startsWith('-')) {
       waiting = command.options.find(({ long, required }) => long === word && required);
-    } else if (verb !== undefined) {
-      command = verb;
+    } else if (subcommand !== undefined) {
+      command = subcommand;
     } else {
-      const argument = argumentAt(command, place++);
+      const argument = argumentAt(command, position++);
       if (argument !== undefined) given[argument.name()] = word;
     }
   }
-  return { command, given, next: waiting ?? argumentAt(command, place) };
+  return { command, given, next: waiting ?? argumentAt(command, position) };
 }
 
-/** The last one where it takes any number. */
-function argumentAt({ registeredArguments: all }: Command, place: number): Argument | undefined {
+/** The argument at a position. A variadic last argument covers all later positions. */
+function argumentAt({ registeredArguments: all }: CliCommand, position: number): Argument | undefined {
   const last = all.at(-1);
-  return all[place] ?? (last?.variadic === true ? last : undefined);
+  return all[position] ?? (last?.variadic === true ? last : undefined);
 }
 
-/** Of an option what its value is called: `zone` of `--zone <zone>`. */
-const nameOfInOffers = (one: Option | Argument): string =>
+/** An argument's name, or an option's placeholder: `zone` for `--zone <zone>`. */
+const placeholderName = (one: Option | Argument): string =>
   'flags' in one ? (/<([\w-]+)/.exec(one.flags)?.[1] ?? '') : one.name();
 
-const optionsOf = ({ options }: Command): Offer[] => [
+const optionsOf = ({ options }: CliCommand): Offer[] => [
   ...options.flatMap(({ long, description, hidden }) =>
     long && !hidden ? [{ word: long, about: description }] : [],
   ),
-  { word: '--help', about: 'say more' },
+  { word: '--help', about: 'show help' },
 ];
 
 async function wordsFor(
-  command: Command,
+  command: CliCommand,
   next: Option | Argument | undefined,
-  given: Typed['given'],
+  given: PartialCommandLine['given'],
 ): Promise<readonly Offer[] | 'files'> {
   if (command.commands.length > 0)
     return command
       .createHelp()
       .visibleCommands(command)
-      .map((verb) => ({ word: verb.name(), about: verb.description() }));
+      .map((subcommand) => ({ word: subcommand.name(), about: subcommand.description() }));
   if (next === undefined) return optionsOf(command);
-  const words = next.argChoices ?? (await valuesOf(nameOfInOffers(next), given));
+  const words = next.argChoices ?? (await valuesOf(placeholderName(next), given));
   return words === 'files' ? words : words.map((word) => ({ word, about: '' }));
 }
 
-// Values that a person may mean, by what an argument or an option calls them. Each loads no more than it needs.
+type TypedValues = Readonly<Record<string, string>>;
 
-type Given = Readonly<Record<string, string>>;
-
-const VALUES: Readonly<Record<string, (given: Given) => Promise<readonly string[]> | 'files'>> = {
+/** Completion sources by placeholder name. Each imports only what it needs, to keep the prompt fast. */
+const VALUES: Readonly<Record<string, (given: TypedValues) => Promise<readonly string[]> | 'files'>> = {
   file: () => 'files',
   'recipe-folder': () => 'files',
   context: async () => (await import('../../../connections/contexts.ts')).contextNames(),
@@ -222,7 +220,7 @@ const VALUES: Readonly<Record<string, (given: Given) => Promise<readonly string[
   operation: async () => (await openOperations()).map(nameOf),
   choice: async ({ operation }) =>
     (await openOperations()).find(({ id }) => id === operation)?.said?.question?.choices ?? [],
-  /** Of operations, also of those that have ended. */
+  /** Like `operation`, but includes finished operations. */
   run: async () => (await operations({ all: true })).map(nameOf),
   schedule: async () => {
     const { listSchedules } = await import('../../operations/read-schedules.ts');
@@ -237,14 +235,14 @@ async function operations(filter: { readonly all?: boolean }) {
 const openOperations = () => operations({});
 
 /**
- * @param name as an argument is called: `zone`, `operation`
- * @param given what stands before it, by such names
+ * @param name placeholder name, e.g. `zone` or `operation`
+ * @param given values typed earlier on the line, by placeholder name
  */
-export async function valuesOf(name: string, given: Given): Promise<readonly string[] | 'files'> {
+export async function valuesOf(name: string, given: TypedValues): Promise<readonly string[] | 'files'> {
   try {
     return (await VALUES[name]?.(given)) ?? [];
   } catch {
-    // Nobody has asked for anything yet: whoever runs the command is told what is wrong.
+    // Completion stays silent. The user sees the error when the command runs.
     return [];
   }
 }

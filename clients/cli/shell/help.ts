@@ -1,21 +1,22 @@
-/** `zonewright help [command...]`: the same as `--help` behind the command. */
-import type { Command } from 'commander';
+/** `zonewright help [command...]`: the same as `<command> --help`. */
+import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT } from '../../../connections/errors.ts';
 import { verb } from '../../terminal/output.ts';
 
-export function addHelpCommand(program: Command): void {
+export function addHelpCommand(program: CliCommand): void {
   program
     .command('help')
-    .argument('[command...]', 'e.g. zone create')
-    .description('say more about a command')
+    .argument('[command...]', 'command and subcommand')
+    .description('show the help of a command')
+    .example('help zone create')
     .action(verb(async (_output, words: readonly string[]) => find(program, words).outputHelp()));
 }
 
-function find(command: Command, [word, ...rest]: readonly string[]): Command {
+function find(command: CliCommand, [word, ...rest]: readonly string[]): CliCommand {
   if (word === undefined) return command;
   const found = command.commands.find((one) => one.name() === word);
   if (found !== undefined) return find(found, rest);
-  throw new ClientError(EXIT.usage, `There is no command "${word}"`, {
+  throw new ClientError(EXIT.usage, `Unknown command "${word}"`, {
     expectation:
       command
         .createHelp()

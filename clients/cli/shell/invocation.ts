@@ -1,4 +1,4 @@
-/** How to write a command so that the user can paste it into the shell that they started zonewright from. */
+/** Formats commands so that the user can paste them into the shell that started zonewright. */
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { CODE_ROOT } from '../../../bin/installation.ts';
@@ -15,8 +15,8 @@ export interface Shell {
 const currentShell = (): Shell => ({ cwd: process.cwd(), path: process.env['PATH'] ?? '' });
 
 function isInside(folder: string, path: string): boolean {
-  const way = relative(folder, path);
-  return way.split(sep)[0] !== '..' && !isAbsolute(way);
+  const relativePath = relative(folder, path);
+  return relativePath.split(sep)[0] !== '..' && !isAbsolute(relativePath);
 }
 
 /**
@@ -29,10 +29,10 @@ export function commandName(shell: Shell = currentShell(), root: string = PACKAG
   const ownRoot = realpathSync(root);
   const isOwn = (file: string): boolean => existsSync(file) && isInside(ownRoot, realpathSync(file));
   // npm adds these folders to PATH for the duration of one command.
-  const lasting = shell.path
+  const permanentFolders = shell.path
     .split(delimiter)
     .filter((folder) => !folder.endsWith(join('node_modules', '.bin')));
-  const onPath = lasting.map((folder) => resolve(shell.cwd, folder, 'zonewright')).find(existsSync);
+  const onPath = permanentFolders.map((folder) => resolve(shell.cwd, folder, 'zonewright')).find(existsSync);
   if (onPath !== undefined && isOwn(onPath)) return 'zonewright';
   for (let folder = realpathSync(shell.cwd); ; folder = dirname(folder)) {
     if (folder === ownRoot || isOwn(join(folder, 'node_modules/.bin/zonewright'))) return 'npx zonewright';
@@ -44,11 +44,11 @@ export function commandName(shell: Shell = currentShell(), root: string = PACKAG
 export function shownPath(path: string, cwd: string = process.cwd()): string {
   const absolute = resolve(cwd, path);
   if (!isInside(cwd, absolute)) return absolute;
-  const way = relative(cwd, absolute) || '.';
-  return way.startsWith('-') ? `./${way}` : way;
+  const relativePath = relative(cwd, absolute) || '.';
+  return relativePath.startsWith('-') ? `./${relativePath}` : relativePath;
 }
 
-/** Quoted where a shell would split or expand it. */
+/** Quotes a word if a shell would split or expand it. */
 export const shellWord = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 

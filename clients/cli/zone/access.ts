@@ -1,34 +1,46 @@
-/** `zonewright zone kubeconfig|tunnel|ssh`: a person enters a zone, known by name and for an hour. */
-import { InvalidArgumentError, type Command } from 'commander';
+/** `zonewright zone kubeconfig|tunnel|ssh`: access to a zone with personal credentials that last an hour. */
+import { InvalidArgumentError } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { verb, type Output } from '../../terminal/output.ts';
 import { portNumber } from '../shared/numbers.ts';
 
-const ZONE = 'e.g. zone03';
+const ZONE = 'zone name';
 
-export function addAccessCommands(zone: Command): void {
+export function addAccessCommands(zone: CliCommand): void {
   zone
     .command('kubeconfig')
     .argument('<zone>', ZONE)
-    .option('--merge', "put it into kubectl's own file, beside what is there")
-    .description('write a kubeconfig for an hour; "zone tunnel" is its way to the API server')
+    .option('--merge', "merge into kubectl's kubeconfig instead of writing a separate file")
+    .description('write a kubeconfig that is valid for an hour; use it with "zone tunnel"')
+    .example('zone kubeconfig zone03 --merge')
     .action(verb(kubeconfig));
 
   zone
     .command('tunnel')
     .argument('<zone>', ZONE)
-    .argument('[command...]', 'after "--": run it with a kubeconfig of the zone, and end with it')
-    .option('--to <node:port>', 'a port of a node instead of the API server, e.g. worker-0:10250', nodePort)
-    .option('--port <port>', 'port of this computer; without it each zone has one', portNumber)
-    .description("reach a zone's API server, or a port of a node, through its border")
+    .argument(
+      '[command...]',
+      'after "--": a command to run with the zone\'s kubeconfig; the tunnel closes when it exits',
+    )
+    .option('--to <node:port>', 'forward to this node and port (default: the API server)', nodePort)
+    .option('--port <port>', 'local port (default: a fixed port for each zone)', portNumber)
+    .description("open an SSH tunnel through a zone's border to its API server or to a node")
+    .example('zone tunnel zone03 -- kubectl get nodes', 'Run one kubectl command')
+    .example(
+      'zone tunnel zone03 --to worker-0:10250 --port 10250',
+      "Forward a local port to a node's kubelet",
+    )
     .action(verb(tunnel));
 
   zone
     .command('ssh')
     .argument('<zone>', ZONE)
-    .argument('[node]', 'e.g. worker-2', 'border')
-    .argument('[command...]', 'after "--": run it there and end with its exit code')
-    .description('open a shell on a machine of a zone, or run a command there')
+    .argument('[node]', 'machine name, e.g. worker-2', 'border')
+    .argument('[command...]', 'after "--": a command to run on the machine; its exit code is returned')
+    .description('open a shell or run a command on a machine in a zone')
+    .example('zone ssh zone03 worker-2')
+    .example('zone ssh zone03 worker-2 -- systemctl status kubelet')
     .action(verb(ssh));
 }
 
@@ -45,12 +57,12 @@ async function kubeconfig(output: Output, zone: string, { merge }: { merge?: tru
   const manifest = await findZone(zone);
   const { domain } = manifest;
   const file = merge ? config.kubectlFile() : config.ownFile(domain);
-  const there = merge ? config.readKubeconfig(file) : {};
+  const existing = merge ? config.readKubeconfig(file) : {};
   const entry = await enter(manifest.zone);
   const port = config.apiPort(manifest);
   const { api } = manifest.spec;
   const server = api === undefined ? `https://127.0.0.1:${port}` : `https://director.${domain}:6443`;
-  config.writeKubeconfig(file, config.withZone(there, domain, server, entry));
+  config.writeKubeconfig(file, config.withZone(existing, domain, server, entry));
   const { person, may, expiresAt } = entry;
   output.result(
     {
@@ -66,7 +78,9 @@ async function kubeconfig(output: Output, zone: string, { merge }: { merge?: tru
     },
     [
       `${file}: ${person}, ${may}, until ${expiresAt.slice(11, 16)} UTC`,
-      api ? `good from ${api.from.join(', ')}` : `good while "zonewright zone tunnel ${manifest.zone}" runs`,
+      api
+        ? `usable from ${api.from.join(', ')}`
+        : `usable while "zonewright zone tunnel ${manifest.zone}" runs`,
     ].join('\n'),
   );
 }
@@ -86,16 +100,16 @@ async function tunnel(
   const { withSsh } = await import('../../access/ssh.ts');
   const { attend } = await import('../../access/foreground.ts');
   const { programFor } = await import('../../access/programs.ts');
-  return withSsh(zone, to?.node, async (way) => {
-    const { version } = way.manifest.spec.kubernetes;
+  return withSsh(zone, to?.node, async (connection) => {
+    const { version } = connection.manifest.spec.kubernetes;
     const command = program && (await programFor(program, version, (line) => output.progress(line)));
-    const { address, ended, close, env } = await openTunnel(way, to?.port, port);
+    const { address, ended, close, env } = await openTunnel(connection, to?.port, port);
     try {
       if (command !== undefined) return await attend(output, command, args, env);
-      const node = to === undefined ? 'API server' : way.machine.machine;
+      const node = to === undefined ? 'API server' : connection.machine.machine;
       output.result(
-        { format: 'tunnel/1', zone: way.manifest.zone, node, address },
-        `${node} of ${way.manifest.domain} is at ${address}; Ctrl-C ends it`,
+        { format: 'tunnel/1', zone: connection.manifest.zone, node, address },
+        `${node} of ${connection.manifest.domain} is at ${address}; press Ctrl-C to close the tunnel`,
       );
       await ended;
       return EXIT.done;
@@ -114,7 +128,7 @@ async function ssh(
   const { shellLine, withSsh } = await import('../../access/ssh.ts');
   const { attend } = await import('../../access/foreground.ts');
   return withSsh(zone, node, ({ machine, sshArgs }) => {
-    // Several words arrive as they are; a single one is a line for the shell there.
+    // Several words are quoted and arrive unchanged. A single word is interpreted by the remote shell.
     const words = command.length > 1 ? [shellLine(command)] : command;
     return attend(output, 'ssh', [...sshArgs, machine.machine, '--', ...words]);
   });

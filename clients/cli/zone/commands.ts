@@ -1,5 +1,5 @@
-/** `zonewright zone`: plan, create, look at and destroy zones. */
-import type { Command } from 'commander';
+/** `zonewright zone`: the command group, and the commands that create, change and destroy zones. */
+import type { CliCommand } from '../shared/command.ts';
 import type { UpgradeOptions } from '../../requests/upgrade-zone.ts';
 import { table, verb, type Output } from '../../terminal/output.ts';
 import { addZoneLogs } from '../logs/commands.ts';
@@ -12,10 +12,10 @@ import { addHealthCommands } from './health.ts';
 import { listZones, type ShowOptions } from './show.ts';
 import { addWatchCommand } from './watch.ts';
 
-const FILE = 'a zone file, e.g. examples/zone.yaml';
+const FILE = 'zone file';
 
-export function addZoneCommands(program: Command): void {
-  const zone = program.command('zone').description('zones: plan, create, look, enter, destroy');
+export function addZoneCommands(program: CliCommand): void {
+  const zone = program.command('zone').description('create, inspect, access, upgrade and destroy zones');
 
   const create: Prepare<[file: string]> = async (sources, file) =>
     (await import('../../requests/create-zone.ts')).prepareCreateZone(sources, file);
@@ -24,8 +24,9 @@ export function addZoneCommands(program: Command): void {
     zone
       .command('plan')
       .argument('<file>', FILE)
-      .option('--svg', 'a picture of it instead')
-      .description('say what a zone would be made of; change nothing'),
+      .option('--svg', 'print the plan as an SVG diagram')
+      .description('preview the resources and cost of a new zone')
+      .example('zone plan zone.yaml'),
     create,
   );
 
@@ -33,22 +34,29 @@ export function addZoneCommands(program: Command): void {
     zone
       .command('create')
       .argument('<file>', FILE)
-      .description('create a zone; bakes its image first where there is none'),
+      .description('create a zone, baking its image first if necessary')
+      .example('zone create zone.yaml')
+      .example(
+        'zone create zone.yaml --ask --detach',
+        'Start it now, and approve it later with "op approve" or in Slack',
+      ),
     create,
   );
 
   zone
     .command('list')
-    .option('--all', 'also destroyed ones')
-    .description('zones of the environment')
+    .option('--all', 'include destroyed zones')
+    .description("list the environment's zones")
+    .example('zone list')
     .action(verb(listZones));
 
   zone
     .command('show')
-    .argument('<zone>', 'e.g. zone03')
-    .option('--parts', 'also everything that it is made of')
-    .option('--svg', 'a picture of it instead')
-    .description('how a zone is: health, versions, addresses, machines, services, backups, questions')
+    .argument('<zone>', 'zone name')
+    .option('--parts', "also list the zone's resources")
+    .option('--svg', 'print the zone as an SVG diagram')
+    .description("show a zone's health, versions, addresses, machines, services, backups and open operations")
+    .example('zone show zone03')
     .action(
       verb(async (output, name: string, options: ShowOptions) =>
         (await import('./show.ts')).printZone(output, name, options),
@@ -59,23 +67,24 @@ export function addZoneCommands(program: Command): void {
     zone
       .command('update')
       .argument('<file>', FILE)
-      .option('--svg', 'a picture of its plan; changes nothing')
+      .option('--svg', 'print the plan as an SVG diagram and change nothing')
       .option(
         '--image',
-        'also to the image that its recipe makes now; otherwise the zone keeps the one it has',
+        'also move to the image that the recipe builds now (default: keep the current image)',
       )
-      .description(
-        'bring machines, ports, labels and tags of a zone to what its file says; --plan names what would change',
-      ),
-    async (sources, file: string, wish: { readonly image?: true }) =>
-      (await import('../../requests/update-zone.ts')).prepareUpdateZone(sources, file, wish),
+      .description("update a zone's machines, ports, labels and tags to match its zone file")
+      .example('zone update zone.yaml --plan', 'Preview the changes')
+      .example('zone update zone.yaml --image', 'Apply them and move to a new image'),
+    async (sources, file: string, options: { readonly image?: true }) =>
+      (await import('../../requests/update-zone.ts')).prepareUpdateZone(sources, file, options),
   );
 
   startsOperation(
     zone
       .command('destroy')
-      .argument('<zone>', 'e.g. zone03')
-      .description('destroy a zone and prove that nothing is left'),
+      .argument('<zone>', 'zone name')
+      .description('destroy a zone and verify that none of its resources remain')
+      .example('zone destroy zone03'),
     async (sources, name: string) =>
       (await import('../../requests/destroy-zone.ts')).prepareDestroyZone(sources, name),
   );
@@ -83,19 +92,26 @@ export function addZoneCommands(program: Command): void {
   startsOperation(
     zone
       .command('promote')
-      .argument('<zone>', 'e.g. zone03')
-      .option('--share <percent>', 'of those who come; the others go where the names lead now', percent)
-      .option('--withdraw', 'lead the names nowhere instead, before their zone is destroyed')
-      .description('lead the names of the environment to a zone'),
-    async (sources, name: string, wish: { readonly withdraw?: boolean; readonly share?: number }) =>
-      (await import('../../requests/promote-zone.ts')).preparePromoteZone(sources, name, wish),
+      .argument('<zone>', 'zone name')
+      .option(
+        '--share <percent>',
+        'percentage of DNS traffic to send to this zone; the rest stays with the promoted zone',
+        percent,
+      )
+      .option('--withdraw', 'delete the DNS records instead, e.g. before destroying the promoted zone')
+      .description("point the environment's DNS records at a zone")
+      .example('zone promote zone04 --share 10', 'Send 10% of the traffic to zone04')
+      .example('zone promote zone04', 'Send all traffic to zone04'),
+    async (sources, name: string, options: { readonly withdraw?: boolean; readonly share?: number }) =>
+      (await import('../../requests/promote-zone.ts')).preparePromoteZone(sources, name, options),
   );
 
   startsOperation(
     zone
       .command('wipe')
-      .argument('<zone>', 'e.g. zone03')
-      .description('remove what bears the tags of a zone whose manifest is lost; --plan names it'),
+      .argument('<zone>', 'zone name')
+      .description('delete all resources tagged with a zone whose manifest is lost')
+      .example('zone wipe zone03 --plan', 'List what would be deleted'),
     async (sources, name: string) =>
       (await import('../../requests/wipe-zone.ts')).prepareWipeZone(sources, name),
   );
@@ -108,55 +124,55 @@ export function addZoneCommands(program: Command): void {
   addZoneLogs(zone);
 }
 
-// `zonewright zone adopt`: a zone goes on with another Temporal.
-
-const addAdoptCommand = (zone: Command): Command =>
+const addAdoptCommand = (zone: CliCommand): CliCommand =>
   startsOperation(
     zone
       .command('adopt')
-      .argument('<zone>', 'e.g. zone03')
-      .option('--remove', 'also remove what bears its tags and is in no manifest')
-      .description('take a zone over that Temporal has forgotten; --plan says what is left of it'),
-    async (sources, name: string, wish: { readonly remove?: true }) =>
-      (await import('../../requests/adopt-zone.ts')).prepareAdoptZone(sources, name, wish),
+      .argument('<zone>', 'zone name')
+      .option('--remove', "also delete resources that have the zone's tags but are not in a manifest")
+      .description("take over an existing zone after Temporal's data was lost or replaced")
+      .example('zone adopt zone03 --plan', 'Show what remains of the zone'),
+    async (sources, name: string, options: { readonly remove?: true }) =>
+      (await import('../../requests/adopt-zone.ts')).prepareAdoptZone(sources, name, options),
   );
 
-// `zonewright zone upgrade`: puts a new zone in the place of another.
-
-function addUpgradeCommand(zone: Command): void {
+function addUpgradeCommand(zone: CliCommand): void {
   startsOperation(
     zone
       .command('upgrade')
-      .argument('<zone>', 'the one that is replaced, e.g. zone03')
-      .option('--file <zone-file>', 'the new zone; without it as the old one, under the next free number')
-      .option('--image <ami>', 'image of the new zone, whatever its file says')
+      .argument('<zone>', 'name of the zone to replace')
+      .option(
+        '--file <zone-file>',
+        'zone file of the new zone (default: a copy of the old zone, with the next free number)',
+      )
+      .option('--image <ami>', 'image of the new zone, overriding its zone file')
       .option(
         '--soak <duration>',
-        'how long it has to serve before the old one may go, e.g. 10m',
+        'how long the new zone must serve traffic before the old one can be destroyed (default: 10m)',
         parseDurationOrZero,
       )
       .option(
         '--lose-volumes',
-        'also where the old zone has persistent volumes that nobody has declared recreatable',
+        'proceed even if the old zone has persistent volumes that are not declared recreatable',
       )
-      .option('--svg', 'a picture of the new zone; changes nothing')
-      .description('put a new zone in the place of another; until that one is destroyed, an abort goes back'),
-    async (sources, name: string, wish: UpgradeOptions) =>
-      (await import('../../requests/upgrade-zone.ts')).prepareUpgradeZone(sources, name, wish),
+      .option('--svg', 'print the new zone as an SVG diagram and change nothing')
+      .description(
+        'replace a zone with a new one (blue/green); an abort rolls back until the old zone is being destroyed',
+      )
+      .example('zone upgrade zone03 --file zone04.yaml --soak 1h'),
+    async (sources, name: string, options: UpgradeOptions) =>
+      (await import('../../requests/upgrade-zone.ts')).prepareUpgradeZone(sources, name, options),
   );
 }
 
-// `zonewright zone delegation`: the records that others may add before there is any zone.
-
-const addDelegationCommand = (zone: Command): void =>
+const addDelegationCommand = (zone: CliCommand): void =>
   void zone
     .command('delegation')
-    .description(
-      'NS records by which the domain above finds the zones of this account, to be added before they are there',
-    )
-    .action(verb(print));
+    .description('print the NS records to add to the parent domain, even before the zones exist')
+    .example('zone delegation')
+    .action(verb(printDelegations));
 
-async function print(output: Output): Promise<void> {
+async function printDelegations(output: Output): Promise<void> {
   const { loadContext } = await import('../../../connections/contexts.ts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { delegations } = await import('../../zones/naming.ts');
@@ -166,13 +182,13 @@ async function print(output: Output): Promise<void> {
   const rows = document.zones.map(({ domain, parent, actual, record }) => [
     domain,
     parent?.name ?? 'unknown',
-    actual.join() === record.values.join() ? 'there' : actual.length === 0 ? 'to add' : 'to change',
+    actual.join() === record.values.join() ? 'present' : actual.length === 0 ? 'to add' : 'to change',
   ]);
   const missing = document.zones.filter(({ actual, record }) => actual.join() !== record.values.join());
   output.result(
     { format: 'delegations/1', ...document },
     [
-      table(['zone', 'in the zone of', 'records'], rows),
+      table(['zone', 'parent domain', 'records'], rows),
       ...missing.map(({ record }) => zoneFileLines(record).join('\n')),
     ].join('\n\n'),
   );

@@ -1,5 +1,5 @@
-/** `zonewright zone health` and `zone drift`: whether a zone works, and whether it is what it was made as. */
-import type { Command } from 'commander';
+/** `zonewright zone health` and `zone drift`: check that a zone works and still matches its manifest. */
+import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { expiryProblems } from '../../../domain/pki/expiry.ts';
 import type { MachineRelease } from '../../../domain/zone/state/releases.ts';
@@ -7,19 +7,26 @@ import { table, verb, type Output } from '../../terminal/output.ts';
 import { parseDuration } from '../shared/operation-options.ts';
 import { startsOperation } from '../shared/operation-command.ts';
 
-export function addHealthCommands(zone: Command): void {
+export function addHealthCommands(zone: CliCommand): void {
   zone
     .command('health')
-    .argument('<zone>', 'e.g. zone03')
-    .description('ask each layer, from etcd to the routers; exit code 1 where one is not healthy')
+    .argument('<zone>', 'zone name')
+    .description('check each layer of a zone, from etcd to the routers; exits with 1 if one is unhealthy')
+    .example('zone health zone03')
     .action(verb(health));
 
   startsOperation(
     zone
       .command('drift')
-      .argument('<zone>', 'e.g. zone03')
-      .option('--every <duration>', 'not now but at this interval, e.g. 24h: makes a schedule', parseDuration)
-      .description('what somebody has changed at AWS, as a diff from the manifest; change nothing'),
+      .argument('<zone>', 'zone name')
+      .option(
+        '--every <duration>',
+        'create or update a schedule with this interval instead of running now',
+        parseDuration,
+      )
+      .description("report differences between a zone's AWS resources and its manifest")
+      .example('zone drift zone03')
+      .example('zone drift zone03 --every 24h', 'Check once a day'),
     async (sources, name: string) =>
       (await import('../../requests/check-drift.ts')).prepareCheckDrift(sources, name),
   );
@@ -43,7 +50,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
       readZoneCertificates(context, manifest),
     ]);
     const expired = expiryProblems(certificates, 'expired');
-    if (found === undefined) throw await noAnswer(zone, domain, releases ?? [], expired);
+    if (found === undefined) throw await unreachableError(zone, domain, releases ?? [], expired);
     const { layers } = found;
     const healthy = expired.length === 0 && layers.every(({ state }) => state === 'healthy');
     const rows = layers.flatMap(({ layer, state, problems: [first = '', ...others] }) => [
@@ -51,7 +58,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
       ...others.map((problem) => ['', '', problem]),
     ]);
     const text = [
-      table(['layer', 'is', ''], rows),
+      table(['layer', 'status', ''], rows),
       ...releaseLines(zone, releases ?? []),
       ...certificateLines(certificates),
       ...expired,
@@ -64,8 +71,8 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   });
 }
 
-/** Says which release each border runs, since one that is too old to answer looks like a dead one. So does an expired certificate. */
-async function noAnswer(
+/** An outdated border or an expired certificate looks like a dead border, so the error mentions both. */
+async function unreachableError(
   zone: string,
   domain: string,
   releases: readonly MachineRelease[],
@@ -79,8 +86,8 @@ async function noAnswer(
     ? 'its border is too old to report health'
     : "the zone's Temporal worker is not responding";
   const expected = old ? `a newer border: run "${borderFix(zone)}"` : 'a border that is running';
-  const message = [`Cannot look into ${domain}: ${reason}${running}`, ...expired].join('; ');
+  const message = [`Cannot inspect ${domain}: ${reason}${running}`, ...expired].join('; ');
   return new ClientError(EXIT.failed, message, {
-    expectation: `${expected}; "zonewright zone show ${zone}" says what can be seen without one`,
+    expectation: `${expected}; "zonewright zone show ${zone}" shows what is known without the border`,
   });
 }

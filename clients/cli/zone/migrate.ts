@@ -1,21 +1,23 @@
-/** `zonewright migrate`: brings a zone that an earlier release created up to this one. */
-import type { Command } from 'commander';
+/** `zonewright migrate`: updates a zone that an earlier release created. */
+import type { CliCommand } from '../shared/command.ts';
 import type { MigrateOptions } from '../../requests/migrate-zone.ts';
 import { startsOperation } from '../shared/operation-command.ts';
 
-export function addMigrateCommand(program: Command): void {
+export function addMigrateCommand(program: CliCommand): void {
   startsOperation(
     program
       .command('migrate')
-      .argument('<zone>', 'e.g. zone03')
+      .argument('<zone>', 'zone name')
       .option(
         '--image <image>',
         'AMI id, recipe folder or builtin:zone (default: builtin:zone, if the zone uses it)',
       )
-      .option('--directors-down', 'do not wait for the directors (default: if most of them are not running)')
-      .description(
-        'update a zone after an upgrade of zonewright: CAs, schedules, and a new image for its borders',
-      ),
+      .option(
+        '--directors-down',
+        'do not wait for the directors (default: only if most of them are not running)',
+      )
+      .description("update a zone's CAs, schedules and borders after upgrading zonewright")
+      .example('migrate zone03 --plan', 'Preview the migration'),
     async (sources, zone: string, options: MigrateOptions) =>
       (await import('../../requests/migrate-zone.ts')).prepareMigrateZone(sources, zone, options),
   );

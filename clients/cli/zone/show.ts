@@ -1,4 +1,4 @@
-/** `zonewright zone show`: what people ask first of a zone. */
+/** `zonewright zone show` and `zone list`. */
 import { loadContext } from '../../../connections/contexts.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import { lookOver } from '../../overview/zone.ts';
@@ -21,9 +21,9 @@ export async function printZone(output: Output, name: string, { parts, svg }: Sh
     const { drawZone } = await import('../../pictures/zone.ts');
     return output.result(document, drawZone(manifest, overview));
   }
-  const rows = manifest.made.map(({ step, kind, ref }) => [step, kind, ref?.id ?? 'begun']);
-  const made = parts === true ? ['', table(['step', 'kind', 'id'], rows)] : [];
-  output.result(document, [zoneText(manifest, overview), ...made].join('\n'));
+  const rows = manifest.made.map(({ step, kind, ref }) => [step, kind, ref?.id ?? 'pending']);
+  const resources = parts === true ? ['', table(['step', 'kind', 'id'], rows)] : [];
+  output.result(document, [zoneText(manifest, overview), ...resources].join('\n'));
 }
 
 export async function listZones(output: Output, { all }: { all?: boolean }): Promise<void> {
@@ -42,29 +42,29 @@ export async function listZones(output: Output, { all }: { all?: boolean }): Pro
   const rows = zones.map(({ zone, domain, state, promoted, imageId, parts, updatedAt }) => [
     zone,
     domain,
-    [state, ...leadingWords(promoted, record?.shares?.[zone])].join(', '),
+    [state, ...promotionText(promoted, record?.shares?.[zone])].join(', '),
     imageId,
     String(parts),
     updatedAt.slice(0, 19),
   ]);
-  const head = ['zone', 'domain', 'state', 'image', 'parts', 'changed (UTC)'];
+  const head = ['zone', 'domain', 'state', 'image', 'resources', 'changed (UTC)'];
   output.result(
     { format: 'zones/1', zones },
-    rows.length > 0 ? table(head, rows) : 'No zone; "zonewright zone create" makes one',
+    rows.length > 0 ? table(head, rows) : 'No zones; create one with "zonewright zone create"',
   );
 }
 
-const leadingWords = (promoted: boolean, share: number | undefined): string[] =>
+const promotionText = (promoted: boolean, share: number | undefined): string[] =>
   share === undefined ? (promoted ? ['promoted'] : []) : [`promoted for ${share} %`];
 
 const summary = (manifest: ZoneManifest) => {
-  const { zone, domain, state, imageId, made, createdAt, updatedAt, operation } = manifest;
+  const { zone, domain, state, imageId, made: resources, createdAt, updatedAt, operation } = manifest;
   return {
     zone,
     domain,
     state,
     imageId,
-    parts: made.length,
+    parts: resources.length,
     createdAt,
     updatedAt,
     operation: operation ?? null,

@@ -1,5 +1,6 @@
-/** `zonewright zone watch`: machines that are off are replaced without asking. */
-import type { Command } from 'commander';
+/** `zonewright zone watch`: turns the automatic replacement of stopped machines on or off. */
+import { Option } from 'commander';
+import type { CliCommand } from '../shared/command.ts';
 import { MINUTE } from '../../../domain/durations.ts';
 import { verb, type Output } from '../../terminal/output.ts';
 import { count } from '../shared/numbers.ts';
@@ -11,14 +12,25 @@ interface Options {
   readonly end?: true;
 }
 
-export function addWatchCommand(zone: Command): void {
+export function addWatchCommand(zone: CliCommand): void {
   zone
     .command('watch')
-    .argument('<zone>', 'e.g. zone03')
-    .option('--after <duration>', 'how long a machine must have been off', parseDuration, 5 * MINUTE)
-    .option('--most <number>', 'replacements within a day; more need a person', count, 3)
-    .option('--end', 'watch it no more')
-    .description('let machines that are off be replaced without being asked, from now on')
+    .argument('<zone>', 'zone name')
+    .addOption(
+      new Option('--after <duration>', 'how long a machine must be down before it is replaced')
+        .argParser(parseDuration)
+        .default(5 * MINUTE, '5m'),
+    )
+    .option(
+      '--most <number>',
+      'maximum automatic replacements per day; further ones need an operator',
+      count,
+      3,
+    )
+    .option('--end', 'turn automatic replacement off')
+    .description('automatically replace machines that are stopped or terminated')
+    .example('zone watch zone03 --after 10m')
+    .example('zone watch zone03 --end', 'Turn it off')
     .action(verb(watch));
 }
 
@@ -33,12 +45,12 @@ async function watch(output: Output, name: string, { after, most, end }: Options
   await withTemporal(async ({ client, context }) => {
     const { bucket } = context.store;
     if (end === true) {
-      // A zone whose manifest is lost may be watched still.
+      // A zone can still be watched after its manifest is lost.
       const { zone } = await findZone(name, context).catch(() => ({ zone: name }));
       const ended = await withAws(context, (aws) =>
         endWatch(client, aws, { bucket, zone }, `ended by ${actor()}`),
       );
-      const text = ended ? `${zone} is watched no more` : `Nobody watches ${zone}`;
+      const text = ended ? `${zone} is no longer watched` : `${zone} is not being watched`;
       return output.result({ format: 'watch/1', zone, watched: false }, text);
     }
     const { zone, environment, createdAt } = await activeZone(name, context);
@@ -51,7 +63,7 @@ async function watch(output: Output, name: string, { after, most, end }: Options
     );
     output.result(
       { format: 'watch/1', zone, watched: true, ...rules },
-      `${zone} is watched: ${rulesText(rules)}; "zonewright zone watch ${zone} --end" ends it`,
+      `${zone} is watched: ${rulesText(rules)}; stop with "zonewright zone watch ${zone} --end"`,
     );
   });
 }
