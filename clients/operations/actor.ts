@@ -1,4 +1,4 @@
 import { hostname, userInfo } from 'node:os';
 
-/** Who asks: `ZONEWRIGHT_ACTOR`, else the user on this computer. */
+/** The name recorded as the initiator of an action: `ZONEWRIGHT_ACTOR`, or `user@hostname`. */
 export const actor = (): string => process.env['ZONEWRIGHT_ACTOR'] || `${userInfo().username}@${hostname()}`;

@@ -1,4 +1,4 @@
-/** Telling an operation what to do. */
+/** Sends pause, resume, abort and decide updates to a running operation. */
 import {
   WorkflowNotFoundError,
   WorkflowUpdateFailedError,
@@ -18,25 +18,25 @@ import { describeWorkflow } from './describe.ts';
 export type Control = 'pause' | 'resume' | 'abort' | 'decide';
 
 export interface ControlRequest {
-  /** Who asks; by default the person at this computer. */
+  /** The user making the request (default: the local user). */
   readonly actor?: string;
-  /** How the actor is called, where the actor is an id. */
+  /** Display name, if `actor` is an id. */
   readonly actorName?: string;
   readonly reason: string;
   readonly question?: string;
   readonly choice?: string;
 }
 
-/** A worker that has taken it up may have a long history to read first. */
-const ANSWER_MS = 12_000;
-/** Of Temporal's API: a worker is at the workflow. */
+/** A worker that has picked up the update may have to replay a long history first. */
+const REPLAY_TIMEOUT_MS = 12_000;
+/** `PENDING_WORKFLOW_TASK_STATE_STARTED` in Temporal's API: a worker is processing the workflow task. */
 const STARTED = 2;
 
 /**
- * Sends a control and returns the operation's answer.
+ * Sends a control update and returns the operation's response.
  *
- * @param updateId the same request sent again under it is answered again and counts once
- * @throws {ClientError} refused, with the operation's reason; or queued, since no worker takes it up
+ * @param updateId idempotency key: a repeated request gets the same response and takes effect once
+ * @throws {ClientError} if the operation rejects the update, or if it stays queued because no worker picks it up
  */
 export async function controlOperation(
   client: Client,
@@ -48,38 +48,44 @@ export async function controlOperation(
   const tooLong = inputLimitIssue(request);
   if (tooLong !== undefined) throw new InvalidInput(`the request to ${control} "${name}"`, [tooLong]);
   const operation = await describeWorkflow(client, name);
-  // It may go on as a new run at any moment.
+  // Address the whole chain of runs, because the operation may continue as new at any moment.
   const firstExecutionRunId = firstRunOf(operation);
   const handle = client.workflow.getHandle(operation.workflowId, undefined, { firstExecutionRunId });
   const args: [object] = [{ actor: actor(), ...withRedactedReason(request) }];
-  const send = (patienceMs: number): Promise<string> =>
-    client.withDeadline(Date.now() + patienceMs, () =>
+  const send = (timeoutMs: number): Promise<string> =>
+    client.withDeadline(Date.now() + timeoutMs, () =>
       handle.executeUpdate<string, [object]>(control, { args, updateId }),
     );
   try {
     return await send(TAKEN_UP_MS).catch(async (error: unknown) => {
-      const isAtIt =
-        isSilence(error) && Number((await handle.describe()).raw.pendingWorkflowTask?.state) === STARTED;
-      if (!isAtIt) throw error;
-      return send(ANSWER_MS);
+      const isProcessing =
+        isUpdateTimeout(error) &&
+        Number((await handle.describe()).raw.pendingWorkflowTask?.state) === STARTED;
+      if (!isProcessing) throw error;
+      return send(REPLAY_TIMEOUT_MS);
     });
   } catch (error) {
     if (error instanceof WorkflowUpdateFailedError)
       throw new ClientError(EXIT.refused, error.cause?.message ?? error.message);
     if (error instanceof WorkflowNotFoundError)
       throw new ClientError(EXIT.refused, `Cannot ${control} "${name}": it has ended`);
-    throw isSilence(error) ? queued(control, name, operation) : error;
+    throw isUpdateTimeout(error) ? queuedError(control, name, operation) : error;
   }
 }
 
-const isSilence = (error: unknown): boolean => error instanceof WorkflowUpdateRPCTimeoutOrCancelledError;
+const isUpdateTimeout = (error: unknown): boolean =>
+  error instanceof WorkflowUpdateRPCTimeoutOrCancelledError;
 
-/** Temporal keeps it for the next worker, in memory. */
-const queued = (control: Control, name: string, { taskQueue }: WorkflowExecutionDescription): ClientError =>
+/** The Temporal server keeps the update in memory until a worker picks it up. */
+const queuedError = (
+  control: Control,
+  name: string,
+  { taskQueue }: WorkflowExecutionDescription,
+): ClientError =>
   new ClientError(
     EXIT.waiting,
-    `"${control}" of "${name}" is queued: no worker of "${taskQueue}" has taken it up yet`,
+    `"${control}" for "${name}" is queued: no worker on task queue "${taskQueue}" has picked it up yet`,
     {
-      expectation: `a worker: once one runs it counts, and "zonewright op explain ${name}" says so`,
+      expectation: `a running Temporal worker; the request applies when one starts (check with "zonewright op explain ${name}")`,
     },
   );

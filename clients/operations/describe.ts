@@ -1,23 +1,23 @@
-/** Finds an operation by what people call it: its workflow id, or one of its runs as tags, records and commands name it. */
+/** Finds an operation by its workflow id, or by the id with a run suffix that tags, records and commands use. */
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 import { noteDeprecated } from '../../connections/deprecation.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { operationOf } from '../../domain/operations/operation-id.ts';
 import { queryMatch } from '../../domain/text/visibility-query.ts';
 
-/** Of `roll-zone03-web.c2ca84dc` the workflow id and the end of its first run's id. */
-const ONE_RUN = /^(.+)\.([0-9a-f]{8})$/;
+/** Matches `roll-zone03-web.c2ca84dc`: the workflow id, then the last eight characters of the first run id. */
+const NAME_WITH_RUN = /^(.+)\.([0-9a-f]{8})$/;
 
-/** The workflow id in a name; with `run` where it names one run only. */
+/** Splits an operation name into its workflow id and optional run suffix. */
 export function partsOf(name: string): { readonly workflowId: string; readonly run?: string } {
-  const [, workflowId, run] = ONE_RUN.exec(name) ?? [];
+  const [, workflowId, run] = NAME_WITH_RUN.exec(name) ?? [];
   return workflowId === undefined || run === undefined ? { workflowId: name } : { workflowId, run };
 }
 
 /**
- * What Temporal knows of an operation: of its last run, or of the one that is named.
+ * Describes an operation's latest run, or the run that the name's suffix selects.
  *
- * @param runId of a run that is known already
+ * @param runId describe exactly this run
  * @throws {UnknownOperation}
  */
 export async function describeWorkflow(
@@ -39,7 +39,7 @@ export async function describeWorkflow(
   throw new UnknownOperation(name);
 }
 
-/** Temporal does not know it, or does not know it any more. */
+/** Temporal has no workflow with this name, possibly because its retention period has passed. */
 export class UnknownOperation extends ClientError {
   constructor(name: string) {
     super(EXIT.usage, `Cannot find operation "${name}"`, {
@@ -48,7 +48,7 @@ export class UnknownOperation extends ClientError {
   }
 }
 
-/** In a visibility query: a run that went on as another is no operation of its own. */
+/** Visibility query term that excludes runs that continued as new, so that each operation appears once. */
 export const LAST_RUN = "ExecutionStatus != 'ContinuedAsNew'";
 
 async function earlierRun(client: Client, workflowId: string, name: string): Promise<string | undefined> {
@@ -57,12 +57,10 @@ async function earlierRun(client: Client, workflowId: string, name: string): Pro
   return undefined;
 }
 
-// Workflow ids of 0.1.0 that are spelled differently now.
-
-/** A proof's id ends with the name of its backup, which has a dot: `prove-zone03-backup-zone03.69300b96`. */
+/** In 0.1.0, the id of an `etcd prove` operation contained a dot: `prove-zone03-backup-zone03.69300b96`. */
 const PROOF_WITH_DOT = /^prove-.+\.[0-9a-f]{8}$/;
 
-/** Finds a proof by its id of 0.1.0: one that was started since, with a dash in its id, or else one that 0.1.0 started. */
+/** Accepts a 0.1.0-style id. Tries the current spelling, with a dash, and then the id as 0.1.0 started it. */
 async function describeByDeprecatedId(
   client: Client,
   id: string,

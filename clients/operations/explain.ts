@@ -1,4 +1,4 @@
-/** Why an operation waits and how far it is. */
+/** Reads an operation's status and steps from its queries, its memo, and its pending activities and children. */
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 import { DefaultFailureConverter, defaultPayloadConverter } from '@temporalio/common';
 import { ClientError, EXIT } from '../../connections/errors.ts';
@@ -9,33 +9,35 @@ import { describeWorkflow } from './describe.ts';
 import { endOf, type OperationFailure } from './outcome.ts';
 import { isFailing } from './retries.ts';
 
-/** A query that takes longer than this has no worker to answer it. */
-const ANSWER_MS = 3_000;
-/** Of one that has ended a worker reads the whole history first. */
-const REPLAY_MS = 12_000;
+/** If a query takes longer than this, assume that no worker is available. */
+const QUERY_TIMEOUT_MS = 3_000;
+/** To answer a query on a closed workflow, a worker must replay the whole history. */
+const REPLAY_TIMEOUT_MS = 12_000;
 
 export interface Explained {
   readonly explanation: Explanation;
-  /** `memo` when nobody answered and what it said last is shown instead; `record` when Temporal has forgotten it. */
+  /** The source: `operation` is a live query, `memo` the last status if no worker responded, `record` the zone store. */
   readonly from: 'operation' | 'memo' | 'record';
-  /** Where its own worker polls. */
+  /** The workflow's task queue. */
   readonly queue?: string;
-  /** What it is at. */
+  /** The steps that are running or being undone. */
   readonly steps?: readonly StepView[];
-  /** What came of it, where it is done. */
+  /** The result, if the operation succeeded. */
   readonly result?: unknown;
-  /** Queues of what it waits for that no worker polls: that moves only once one does. */
+  /** Task queues that the operation is waiting on and that no worker polls. */
   readonly unpolled: readonly string[];
 }
 
-/** Why an operation (or one run of it) waits, also while no worker runs; of one that has ended, how it ended. */
+/** Explains why an operation is waiting, or how it ended. Works even if no worker is running. */
 export async function explainOperation(client: Client, name: string, run?: string): Promise<Explained> {
   const description = await describeWorkflow(client, name, run);
   const { workflowId: id, runId, taskQueue: queue } = description;
   const open = description.status.name === 'RUNNING';
   const isServed = await canBeQueried(client, description);
   const [answer, progress, unpolled] = await Promise.all([
-    isServed ? ask<Explanation>(client, 'explain', id, runId, open ? ANSWER_MS : REPLAY_MS) : undefined,
+    isServed
+      ? queryWorkflow<Explanation>(client, 'explain', id, runId, open ? QUERY_TIMEOUT_MS : REPLAY_TIMEOUT_MS)
+      : undefined,
     open && isServed ? progressOf(client, id, runId) : undefined,
     open ? unpolledQueues(client, description) : [],
   ]);
@@ -43,13 +45,13 @@ export async function explainOperation(client: Client, name: string, run?: strin
   if (explanation === undefined) {
     throw new ClientError(
       EXIT.failed,
-      `Cannot explain "${name}": it has said nothing yet and no worker of "${unpolled[0] ?? queue}" answers`,
+      `Cannot explain "${name}": it has not reported a status yet, and no worker on task queue "${unpolled[0] ?? queue}" is responding`,
     );
   }
   const from = answer === undefined ? 'memo' : 'operation';
   if (open) {
     const steps = (progress?.steps ?? []).filter(({ state }) => state === 'running' || state === 'undoing');
-    const all = await withParts(client, withActivities(explanation, description), description);
+    const all = await withChildren(client, withActivities(explanation, description), description);
     return { explanation: all, from, queue, steps, unpolled };
   }
   const { failure, result } = await endOf(client, id, runId);
@@ -62,54 +64,54 @@ export async function explainEnded(
   id: string,
   runId: string,
 ): Promise<Explanation | undefined> {
-  const said = lastSaid(await describeWorkflow(client, id, runId));
-  return said && asEnded(said, (await endOf(client, id, runId)).failure);
+  const reported = lastSaid(await describeWorkflow(client, id, runId));
+  return reported && asEnded(reported, (await endOf(client, id, runId)).failure);
 }
 
 /** The explanation in an operation's memo. */
 export const lastSaid = ({ memo }: Pick<WorkflowExecutionDescription, 'memo'>): Explanation | undefined =>
   memo?.['explain'] as Explanation | undefined;
 
-/** One that was terminated had no time to say so itself. */
-function asEnded(said: Explanation, failure: OperationFailure | undefined): Explanation {
-  const { question: _question, paused: _paused, ...rest } = said;
+/** Derives the final state from the workflow's outcome, because a terminated operation cannot update its memo. */
+function asEnded(reported: Explanation, failure: OperationFailure | undefined): Explanation {
+  const { question: _question, paused: _paused, ...rest } = reported;
   const ended = { ...rest, waits: [], youCan: [] };
   if (failure === undefined) return { ...ended, state: 'done', headline: 'done' };
   return { ...ended, state: failure.type === 'Aborted' ? 'aborted' : 'failed', headline: failure.message };
 }
 
-/** How an open operation stands, for one who looks again and again. */
+/** The result of one poll of an open operation. */
 export interface Look {
-  /** What it said last; undefined as long as it has said nothing. */
+  /** The status from the memo; undefined until the operation has written one. */
   readonly explanation: Explanation | undefined;
-  /** Its steps; undefined while no worker answers. */
+  /** The steps; undefined while no worker responds. */
   readonly progress: Progress | undefined;
-  /** As in `Explained`. */
+  /** Task queues that the operation is waiting on and that no worker polls. */
   readonly unpolled: readonly string[];
-  /** Events that its history had. */
+  /** Length of the workflow history. */
   readonly events: number;
-  /** When the queues were looked at, milliseconds since the epoch. */
+  /** When the task queues were last checked for pollers, in epoch milliseconds. */
   readonly polledAt: number;
 }
 
-/** A poll lasts a minute: looking more often at who polls says nothing new. */
-const POLLERS_MS = 30_000;
+/** A worker's long poll lasts a minute, so checking for pollers more often is pointless. */
+const POLLER_CHECK_INTERVAL_MS = 30_000;
 
 /**
- * Looks at an operation as cheaply as can be: what it says is on the server, and a worker is asked for the steps only
- * when something has happened since the last look.
+ * Polls an operation cheaply. The status comes from the server, and a worker is queried for the steps only if the history
+ * has grown since the previous poll.
  */
 export async function lookAgain(client: Client, name: string, last?: Look, run?: string): Promise<Look> {
   const description = await describeWorkflow(client, name, run);
   const { historyLength: events, workflowId: id, runId } = description;
-  const isQuiet = last?.progress !== undefined && last.events === events;
+  const isUnchanged = last?.progress !== undefined && last.events === events;
   // If the last query was answered, the next one is sent without checking for a worker first.
   const isServed = last?.progress !== undefined || (await canBeQueried(client, description));
-  const progress = isQuiet || !isServed ? last?.progress : await progressOf(client, id, runId);
-  const isFresh = last !== undefined && Date.now() - last.polledAt < POLLERS_MS;
-  const said = lastSaid(description);
+  const progress = isUnchanged || !isServed ? last?.progress : await progressOf(client, id, runId);
+  const isFresh = last !== undefined && Date.now() - last.polledAt < POLLER_CHECK_INTERVAL_MS;
+  const reported = lastSaid(description);
   return {
-    explanation: said && (await withParts(client, withActivities(said, description), description)),
+    explanation: reported && (await withChildren(client, withActivities(reported, description), description)),
     progress,
     unpolled: isFresh ? last.unpolled : await unpolledQueues(client, description),
     events,
@@ -117,11 +119,11 @@ export async function lookAgain(client: Client, name: string, last?: Look, run?:
   };
 }
 
-/** The steps of an operation; undefined while no worker answers. */
+/** Queries an operation's steps; undefined if no worker responds. */
 export const progressOf = (client: Client, id: string, runId?: string): Promise<Progress | undefined> =>
-  ask<Progress>(client, 'progress', id, runId);
+  queryWorkflow<Progress>(client, 'progress', id, runId);
 
-/** The same of one that has ended. If the workers of its version are gone, its record has the steps. */
+/** Queries the steps of a finished operation; undefined if no worker of its version is left. */
 export async function lastProgressOf(
   client: Client,
   id: string,
@@ -129,53 +131,49 @@ export async function lastProgressOf(
 ): Promise<Progress | undefined> {
   const description = await client.workflow.getHandle(id, runId).describe();
   return (await canBeQueried(client, description))
-    ? ask<Progress>(client, 'progress', id, runId, REPLAY_MS)
+    ? queryWorkflow<Progress>(client, 'progress', id, runId, REPLAY_TIMEOUT_MS)
     : undefined;
 }
 
-async function ask<T>(
+async function queryWorkflow<T>(
   client: Client,
   query: string,
   id: string,
   runId: string | undefined,
-  patienceMs = ANSWER_MS,
+  timeoutMs = QUERY_TIMEOUT_MS,
 ): Promise<T | undefined> {
   try {
-    return await client.withDeadline(Date.now() + patienceMs, () =>
+    return await client.withDeadline(Date.now() + timeoutMs, () =>
       client.workflow.getHandle(id, runId).query<T>(query),
     );
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) throw error;
-    return undefined; // no worker, or one that is busy with something else
+    return undefined; // No worker is running, or it is too busy.
   }
 }
 
-// What operations say that are parts of another, for those who look at that one.
-
-/** The explanation with what its open parts ask or wait for: an operation knows of them only that they have not ended. */
-async function withParts(
+/** Adds the status and questions of open child operations. The parent workflow knows only that they are running. */
+async function withChildren(
   client: Client,
-  said: Explanation,
+  reported: Explanation,
   { raw }: Pick<WorkflowExecutionDescription, 'raw'>,
 ): Promise<Explanation> {
-  const parts = await Promise.all(
+  const children = await Promise.all(
     (raw.pendingChildren ?? []).map(async ({ workflowId }) => {
       const { memo } = await describeWorkflow(client, workflowId ?? '');
       return memo?.['explain'] as Explanation | undefined;
     }),
   );
-  const lines = parts.flatMap((part) => (part === undefined ? [] : linesOf(part)));
-  return lines.length === 0 ? said : { ...said, progress: [...(said.progress ?? []), ...lines] };
+  const lines = children.flatMap((child) => (child === undefined ? [] : childLines(child)));
+  return lines.length === 0 ? reported : { ...reported, progress: [...(reported.progress ?? []), ...lines] };
 }
 
-const linesOf = ({ operation, headline, question }: Explanation): string[] => [
+const childLines = ({ operation, headline, question }: Explanation): string[] => [
   `${operation} ${headline}`,
   ...(question === undefined
     ? []
     : [`answer with: zonewright op decide ${operation} <${question.choices.join('|')}>`]),
 ];
-
-// What the activities that an operation waits for say: how far they are, and what they fail of.
 
 const failures = new DefaultFailureConverter();
 
@@ -183,26 +181,26 @@ type Description = Pick<WorkflowExecutionDescription, 'raw'>;
 type Pending = NonNullable<Description['raw']['pendingActivities']>[number];
 type Time = Pending['scheduledTime'];
 
-/** The explanation with what only the server knows; an operation itself hears of an activity once it has ended. */
-function withActivities(said: Explanation, { raw }: Description): Explanation {
+/** Adds the heartbeats and retries of pending activities. Only the server has them; the workflow sees just the result. */
+function withActivities(reported: Explanation, { raw }: Description): Explanation {
   const pending = raw.pendingActivities ?? [];
-  const progress = pending.flatMap(progressOfInPendingActivities);
+  const progress = pending.flatMap(heartbeatProgress);
   const retries = pending.flatMap(retryOf);
   const first = retries.find(isFailing);
-  const isSilent = said.state === 'running' && first !== undefined;
+  const isRetrying = reported.state === 'running' && first !== undefined;
   return {
-    ...said,
-    ...(isSilent ? { headline: `${first.activity} fails and is tried again` } : {}),
+    ...reported,
+    ...(isRetrying ? { headline: `${first.activity} is failing and being retried` } : {}),
     ...(progress.length === 0 ? {} : { progress }),
     ...(retries.length === 0 ? {} : { retries }),
   };
 }
 
-/** Activities that take long say in their heartbeats how far they are: `{progress}`. */
-function progressOfInPendingActivities({ heartbeatDetails }: Pending): string[] {
+/** Long-running activities report `{progress}` in their heartbeat details. */
+function heartbeatProgress({ heartbeatDetails }: Pending): string[] {
   const [details] = heartbeatDetails?.payloads ?? [];
-  const said = details && defaultPayloadConverter.fromPayload<{ progress?: unknown } | null>(details);
-  return typeof said?.progress === 'string' ? [said.progress] : [];
+  const reported = details && defaultPayloadConverter.fromPayload<{ progress?: unknown } | null>(details);
+  return typeof reported?.progress === 'string' ? [reported.progress] : [];
 }
 
 function retryOf(pending: Pending): Retry[] {
@@ -210,7 +208,7 @@ function retryOf(pending: Pending): Retry[] {
   if (!lastFailure) return [];
   const until = msOf(expirationTime);
   const next = msOf(pending.nextAttemptScheduleTime);
-  // The server notes when the last attempt was scheduled, not when the first one was.
+  // The server reports when the latest attempt was scheduled, so derive the first from the expiry and the timeout.
   const since = until - msOf(activityOptions?.scheduleToCloseTimeout);
   return [
     {
@@ -224,6 +222,6 @@ function retryOf(pending: Pending): Retry[] {
   ];
 }
 
-/** Milliseconds; 0 for none. */
+/** Converts a protobuf timestamp or duration to milliseconds; 0 if absent. */
 const msOf = (time: Time): number => (time ? Number(time.seconds) * 1_000 + (time.nanos ?? 0) / 1e6 : 0);
 const isoOf = (ms: number): string => new Date(ms).toISOString();

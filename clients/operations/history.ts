@@ -1,4 +1,4 @@
-/** Operations of the past: those that Temporal knows, and those of which only the zone store has a record. */
+/** Reads past operations from Temporal, and from their records in the zone store once Temporal has deleted them. */
 import { withAws } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { Session } from '../../connections/session.ts';
@@ -6,7 +6,7 @@ import { UnknownOperation } from './describe.ts';
 import { listOperations, type OperationFilter, type OperationSummary } from './operations.ts';
 import { findRecord, records, summaryOfRecord, type OperationRecord } from './records.ts';
 
-/** As `listOperations`, with what Temporal has forgotten. @throws {Error} when the zone store cannot be read */
+/** Lists the matching operations that have a record but are not in `known`. @throws {Error} if the store cannot be read */
 export async function listForgotten(
   { context }: Session,
   filter: OperationFilter,
@@ -24,7 +24,7 @@ export async function listForgotten(
   });
 }
 
-/** The filter that a visibility query is for what Temporal knows. */
+/** Applies the same filter to a record that the visibility query applies in Temporal. */
 const matches = (
   one: OperationSummary,
   { zone, type, actor, outcome, since, until }: OperationFilter,
@@ -36,28 +36,28 @@ const matches = (
   (since === undefined || one.endedAt === undefined || new Date(one.endedAt) >= since) &&
   (until === undefined || new Date(one.startedAt) <= until);
 
-/** An operation with all that is kept of it; without a record as long as it is open, or where it was cut off. */
+/** An exported operation. `record` is absent if the operation is still open or was terminated. */
 export type Exported = OperationSummary & { readonly record?: OperationRecord };
 
-/** Gives every operation that matches to `take`: those with a record as they are read, the latest first; then the others. */
+/** Calls `take` for every matching operation: first those with a record, newest first, then the rest. */
 export async function exportOperations(
   { client, context }: Session,
   filter: OperationFilter,
   take: (operation: Exported) => void,
 ): Promise<void> {
   const known = await listOperations(client, filter);
-  const left = new Map(known.map(({ said: _said, ...one }) => [one.operation, one]));
+  const remaining = new Map(known.map(({ said: _explanation, ...one }) => [one.operation, one]));
   await withAws(context, async (aws) => {
     for await (const record of records(aws, context.store.bucket, { since: filter.since })) {
-      const one = left.get(record.operation) ?? summaryOfRecord(record);
+      const one = remaining.get(record.operation) ?? summaryOfRecord(record);
       if (matches(one, filter)) take({ ...one, record });
-      left.delete(record.operation);
+      remaining.delete(record.operation);
     }
   });
-  for (const one of left.values()) take(one);
+  for (const one of remaining.values()) take(one);
 }
 
-/** The record of an operation, or of one run of it; the reason where it cannot be known whether there is one. */
+/** Reads an operation's record. Returns the error, instead of throwing it, if the zone store cannot be read. */
 export async function recordOf(
   { context }: Session,
   name: string,
@@ -69,20 +69,20 @@ export async function recordOf(
   }
 }
 
-/** What Temporal says of an operation, or its record where Temporal does not know it. @throws {ClientError} for neither */
+/** Returns the lookup's result, or the record if Temporal has no such operation. @throws {ClientError} if neither exists */
 export async function orRecord<T>(
   session: Session,
   name: string,
-  asked: Promise<T>,
+  lookup: Promise<T>,
 ): Promise<T | OperationRecord> {
   try {
-    return await asked;
+    return await lookup;
   } catch (error) {
     if (!(error instanceof UnknownOperation)) throw error;
     const record = await recordOf(session, name);
     if (record === undefined) throw error;
     if (!(record instanceof Error)) return record;
-    const message = `Cannot find operation "${name}" in Temporal, nor read the zone store for its record`;
+    const message = `Cannot find operation "${name}" in Temporal, and cannot read its record from the zone store`;
     throw new ClientError(EXIT.usage, message, { cause: record });
   }
 }

@@ -1,4 +1,4 @@
-/** Operations as a client sees them: started, listed, described. */
+/** Lists and describes operations through Temporal's visibility API. */
 import type { Client, WorkflowExecutionInfo } from '@temporalio/client';
 import type { Explanation } from '../../domain/explain.ts';
 import { operationOf, type Run } from '../../domain/operations/operation-id.ts';
@@ -11,18 +11,18 @@ import { describeWorkflow, LAST_RUN } from './describe.ts';
 export interface OperationSummary {
   readonly id: string;
   readonly runId: string;
-  /** Identity over all runs: the id and the end of its first run's id, as in tags and records. */
+  /** Stable id across continue-as-new: the workflow id and the end of the first run id. Tags and records use it. */
   readonly operation: string;
   readonly type: string;
   readonly zone?: string;
   readonly actor?: string;
-  /** `running`, `waiting`, `blocked`, `undoing` as long as it is open; then its outcome. */
+  /** `running`, `waiting`, `blocked` or `undoing` while the operation is open; afterwards its outcome. */
   readonly state: string;
   readonly startedAt: string;
   readonly endedAt?: string;
-  /** What it said last while open: what it waits for or asks. */
+  /** One-line status of an open operation, such as what it is waiting for or asking. */
   readonly headline?: string;
-  /** All that it said last. */
+  /** The full status of an open operation, from its memo. */
   readonly said?: Explanation;
 }
 
@@ -30,26 +30,26 @@ export interface OperationFilter {
   readonly zone?: string | undefined;
   readonly type?: string | undefined;
   readonly actor?: string | undefined;
-  /** Of open ones. */
+  /** Only open operations in this state. */
   readonly state?: OperationState | undefined;
-  /** Of those that have ended. */
+  /** Only finished operations with this outcome. */
   readonly outcome?: OperationOutcome | undefined;
-  /** Those that were at work at some time from then on, or until then; also those that have ended. */
+  /** Only operations that were running at some point between `since` and `until`. Includes finished ones. */
   readonly since?: Date | undefined;
   readonly until?: Date | undefined;
-  /** Closed ones as well. */
+  /** Include finished operations. */
   readonly all?: boolean | undefined;
   readonly limit: number;
 }
 
-/** Operations known to Temporal, the latest first. */
+/** Lists the operations that Temporal still has, newest first. */
 export async function listOperations(client: Client, filter: OperationFilter): Promise<OperationSummary[]> {
-  const { limit: most } = filter;
+  const { limit } = filter;
   const found: OperationSummary[] = [];
-  const pageSize = Math.min(most, 1_000);
+  const pageSize = Math.min(limit, 1_000);
   for await (const info of client.workflow.list({ query: queryOf(filter), pageSize })) {
     const one = summaryOf(info);
-    // The query may match more than these values.
+    // The visibility query can match more broadly, so compare the exact values here.
     if (
       (['zone', 'type', 'actor'] as const).some(
         (key) => filter[key] !== undefined && filter[key] !== one[key],
@@ -57,12 +57,12 @@ export async function listOperations(client: Client, filter: OperationFilter): P
     )
       continue;
     found.push(one);
-    if (found.length === most) break;
+    if (found.length === limit) break;
   }
   return found.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt));
 }
 
-/** The search attribute is set by the first workflow task. By its type an operation is found before that, too. */
+/** The first workflow task sets the search attribute. Matching the type as well finds operations that have not run yet. */
 const IS_OPERATION = `(${SEARCH_ATTRIBUTES.operation} IS NOT NULL OR WorkflowType IN ('${Object.keys(operations).join("', '")}'))`;
 const OPEN = "ExecutionStatus = 'Running'";
 
@@ -82,18 +82,18 @@ function queryOf({ zone, type, actor: by, state, outcome, since, until, all }: O
   return terms.join(' AND ');
 }
 
-type Facts = Run &
+type WorkflowSummaryInfo = Run &
   Pick<WorkflowExecutionInfo, 'type' | 'status' | 'searchAttributes' | 'startTime' | 'memo'> & {
     readonly closeTime?: Date | undefined;
   };
 
-function summaryOf(info: Facts): OperationSummary {
+function summaryOf(info: WorkflowSummaryInfo): OperationSummary {
   const attribute = (name: string): string | undefined => {
     const values = info.searchAttributes[name];
     return values === undefined ? undefined : String(values[0]);
   };
   const open = info.status.name === 'RUNNING';
-  const said = info.memo?.['explain'] as Explanation | undefined;
+  const reported = info.memo?.['explain'] as Explanation | undefined;
   const state = attribute(SEARCH_ATTRIBUTES.state);
   const zone = attribute(SEARCH_ATTRIBUTES.zone);
   const by = attribute(SEARCH_ATTRIBUTES.actor);
@@ -105,8 +105,8 @@ function summaryOf(info: Facts): OperationSummary {
     ...(zone === undefined ? {} : { zone }),
     ...(by === undefined ? {} : { actor: by }),
     state: open ? (state ?? 'running') : closedState(info.status.name, state),
-    startedAt: said?.startedAt ?? info.startTime.toISOString(),
-    ...(open && said !== undefined ? { headline: said.headline, said } : {}),
+    startedAt: reported?.startedAt ?? info.startTime.toISOString(),
+    ...(open && reported !== undefined ? { headline: reported.headline, said: reported } : {}),
     ...(info.closeTime === undefined ? {} : { endedAt: info.closeTime.toISOString() }),
   };
 }
@@ -116,8 +116,6 @@ export async function describeOperation(client: Client, id: string): Promise<Ope
   return summaryOf(await describeWorkflow(client, id));
 }
 
-// How Temporal says what we call the state of an operation.
-
 const CLOSED: Readonly<Record<string, OperationOutcome>> = {
   COMPLETED: 'done',
   FAILED: 'failed',
@@ -126,11 +124,11 @@ const CLOSED: Readonly<Record<string, OperationOutcome>> = {
   TIMED_OUT: 'timed out',
 };
 
-/** @param said the state that it said last: what was aborted has failed for Temporal */
-const closedState = (status: string, said: string | undefined): string =>
-  status === 'FAILED' && said === 'aborted' ? said : (CLOSED[status] ?? status);
+/** @param reported the operation's last reported state. Temporal records an aborted operation as failed. */
+const closedState = (status: string, reported: string | undefined): string =>
+  status === 'FAILED' && reported === 'aborted' ? reported : (CLOSED[status] ?? status);
 
-/** In a visibility query, what tells operations that have ended so. What was terminated still bears its last state. */
+/** Visibility query for each outcome. Uses the execution status, because a terminated operation keeps its last state. */
 const OUTCOME_TERMS: Readonly<Record<OperationOutcome, string>> = {
   done: "ExecutionStatus = 'Completed'",
   failed: `ExecutionStatus = 'Failed' AND ${SEARCH_ATTRIBUTES.state} != 'aborted'`,

@@ -1,4 +1,4 @@
-/** How an operation has ended. */
+/** Reads the result or failure of a finished operation. */
 import { ApplicationFailure, WorkflowFailedError, type Client } from '@temporalio/client';
 import { reasonOf } from '../../domain/failures/failure.ts';
 
@@ -8,7 +8,7 @@ export interface OperationFailure {
   readonly details?: unknown;
 }
 
-/** Why it failed, as the operation itself said it where it could. */
+/** Extracts the operation's own error type, message and details from Temporal's wrapper. */
 export function failureOf(error: WorkflowFailedError): OperationFailure {
   const { cause } = error;
   const message = reasonOf(error);
@@ -22,7 +22,7 @@ export interface OperationEnd {
   readonly result?: unknown;
 }
 
-/** How an operation has ended: what came of it, or why it failed. */
+/** Waits for an operation to end, and returns its result or failure. */
 export async function endOf(client: Client, id: string, runId?: string): Promise<OperationEnd> {
   try {
     return { result: await client.workflow.getHandle(id, runId).result() };

@@ -1,4 +1,4 @@
-/** Whether somebody takes up what comes to each queue of an environment, also while nothing does. */
+/** Checks that a worker polls each task queue that an environment needs, even if the queue is idle. */
 import type { Client } from '@temporalio/client';
 import { workerVersions } from '../../connections/deployments.ts';
 import { isPolled } from '../../connections/pollers.ts';
@@ -6,18 +6,18 @@ import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 
 export interface NeededQueue {
   readonly queue: string;
-  /** Of the workers that run workflows: operations stay with theirs. */
+  /** Worker version, for the workflow queue only. Operations are pinned to their version. */
   readonly version?: string;
-  /** Whose border has its worker. */
+  /** The zone whose border polls this queue, for zone queues only. */
   readonly zone?: string;
 }
 
 export interface QueueSeen extends NeededQueue {
-  /** A worker has asked it for work within the last minute. */
+  /** Whether a worker has polled the queue within the last minute. */
   readonly polled: boolean;
 }
 
-/** @param zones that are there: each has a worker on its border */
+/** @param zones the existing zones; each has its own task queue, which its border polls */
 export async function lookAtQueues(client: Client, zones: readonly string[]): Promise<QueueSeen[]> {
   const { workflows, ...others } = QUEUES;
   const { versions } = await workerVersions(client);

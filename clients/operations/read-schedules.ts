@@ -7,17 +7,17 @@ import {
   type ScheduleSummary,
 } from '../../domain/schedules.ts';
 
-/** By which schedules are known to be ours. */
+/** The memo that marks a Temporal schedule as zonewright's. */
 interface ScheduleMemo {
   readonly zonewright: Pick<KeptSchedule, 'type' | 'zone' | 'everyMs'>;
 }
 
-/** All of ours, in the order of their ids. */
+/** Lists zonewright's schedules, sorted by id. */
 export async function listSchedules(client: Client): Promise<ScheduleSummary[]> {
   const found: ScheduleSummary[] = [];
   for await (const { scheduleId, memo } of client.schedule.list()) {
     if (!isOurs(memo)) continue;
-    // The list lags behind; what a person has just done to one shall be seen.
+    // The list is eventually consistent, so describe each schedule to see recent changes.
     const described = await describe(client, scheduleId);
     if (described) found.push(summaryOf(described));
   }
@@ -36,7 +36,7 @@ async function describe(client: Client, id: string): Promise<ScheduleDescription
   }
 }
 
-/** @throws {ClientError} when there is no such schedule, or it is not ours */
+/** @throws {ClientError} if the schedule does not exist or zonewright did not create it */
 export async function mustDescribe(client: Client, id: string): Promise<ScheduleDescription> {
   const found = await describe(client, id);
   if (found && isOurs(found.memo)) return found;
@@ -45,7 +45,7 @@ export async function mustDescribe(client: Client, id: string): Promise<Schedule
     expectation:
       known.length > 0
         ? `one of ${known.join(', ')}`
-        : 'one that exists; "zonewright etcd backup --every" makes one',
+        : 'an existing schedule; create one with "zonewright etcd backup --every"',
   });
 }
 

@@ -1,4 +1,4 @@
-/** Records of operations in the zone store: they outlive the histories that Temporal forgets. */
+/** Reads operation records from the zone store. Records outlive Temporal's retention period. */
 import { z } from 'zod';
 import type { Decision, Explanation, StepView } from '../../domain/explain.ts';
 import type { AwsClients } from '../../connections/aws.ts';
@@ -28,23 +28,23 @@ export const recordSchema = z.looseObject({
 export type OperationRecord = z.output<typeof recordSchema>;
 
 const PREFIX = 'operations/';
-/** Its plan lies in the same folder. */
+/** Matches a record's key, but not the plan that is stored in the same folder. */
 const RECORD = /\/\d+\.json$/;
-/** Read at the same time. */
-const TOGETHER = 16;
+/** Number of records to read concurrently. */
+const READ_CONCURRENCY = 16;
 
 type Store = Pick<AwsClients, 's3'>;
 
 export interface RecordsFilter {
-  /** Those that ended before are not even read. */
+  /** Skip records last written before this time, without reading them. */
   readonly since?: Date | undefined;
-  /** Names of operations that are known already. */
+  /** Names of operations to skip. */
   readonly except?: ReadonlySet<string>;
-  /** Of one operation, or of one run of it. */
+  /** Only this operation: a workflow id, optionally with a run suffix. */
   readonly name?: string;
 }
 
-/** The latest record of each operation, the latest operation first, read as they are asked for. */
+/** Lazily yields the latest record of each operation, newest operation first. */
 export async function* records(
   aws: Store,
   bucket: string,
@@ -63,19 +63,19 @@ export async function* records(
   // A caller that asks for one operation must not get an older run in place of an unreadable record.
   const onUnreadable = name === undefined ? warnUnreadable : undefined;
   const newest = [...latest.values()].toSorted((a, b) => b.at - a.at);
-  for (let at = 0; at < newest.length; at += TOGETHER) {
-    const some = newest.slice(at, at + TOGETHER);
+  for (let at = 0; at < newest.length; at += READ_CONCURRENCY) {
+    const batch = newest.slice(at, at + READ_CONCURRENCY);
     const read = await Promise.all(
-      some.map(({ key }) =>
+      batch.map(({ key }) =>
         skipUnreadable(readDocument(aws, { bucket, key }, recordSchema, 'record'), onUnreadable),
       ),
     );
-    // Other ids may begin with this one and a dot.
+    // The prefix also matches longer workflow ids that start with this id and a dot.
     for (const one of read) if (one && (name === undefined || one.workflowId === workflowId)) yield one;
   }
 }
 
-/** The last record of an operation, or that of one run. */
+/** Returns the latest record for a workflow id, or for one run if the name has a run suffix. */
 export async function findRecord(
   aws: Store,
   bucket: string,
@@ -85,11 +85,11 @@ export async function findRecord(
   return undefined;
 }
 
-/** A record says more exactly what became of what had been made. */
+/** Records distinguish `rolled back` from `kept`; `op list` shows both as `failed`. */
 const stateOf = ({ outcome }: OperationRecord): string =>
   outcome === 'rolled back' || outcome === 'kept' ? 'failed' : (outcome ?? 'unknown');
 
-/** A record as a line of `op list`. */
+/** Converts a record to a row of `op list`. */
 export function summaryOfRecord(record: OperationRecord): OperationSummary {
   const { workflowId: id, operation, type, input, startedAt, endedAt } = record;
   return {
@@ -105,7 +105,7 @@ export function summaryOfRecord(record: OperationRecord): OperationSummary {
   };
 }
 
-/** What the operation would say itself. */
+/** Builds an operation's final status from its record. */
 export function explanationOfRecord(record: OperationRecord): Explanation {
   const { operation, type, input, outcome = 'unknown', error, decisions } = record;
   const state = stateOf(record);

@@ -1,4 +1,4 @@
 import type { Retry } from '../../domain/explain.ts';
 
-/** False for what is only not there yet: nothing is wrong, and it is looked for again. */
+/** Whether a retry is caused by a real error. A `NotYet` retry is just an activity polling for a condition. */
 export const isFailing = ({ type }: Retry): boolean => type !== 'NotYet';

@@ -15,10 +15,10 @@ export function columnsOf(text: string): number {
   return measure(text);
 }
 
-/** A value as one line whose width is known: how wide a tab is depends on where it stands. */
+/** Reduces a value to one line of known width. Tabs become spaces, because their width depends on the position. */
 export const cellText = (text: string): string => printable(text).replaceAll('\t', ' ');
 
-/** The longest beginning of the text that fits. It never ends within a character. */
+/** The longest prefix that fits. Never splits a character. */
 function prefixWithin(text: string, columns: number): string {
   if (ASCII.test(text)) return text.slice(0, Math.max(0, columns));
   segmenter ??= new Intl.Segmenter();
@@ -30,14 +30,14 @@ function prefixWithin(text: string, columns: number): string {
   return text;
 }
 
-/** The text, ending with an ellipsis if it is too wide. */
+/** Truncates the text with an ellipsis if it is too wide. */
 export const cutToColumns = (text: string, columns: number): string =>
   prefixWithin(text, columns) === text ? text : `${prefixWithin(text, columns - 1)}…`;
 
 export const padToColumns = (text: string, columns: number): string =>
   text + ' '.repeat(Math.max(0, columns - columnsOf(text)));
 
-/** Indents by two, and further lines by four. Breaks between words, and within one only if it is longer than a line. */
+/** Wraps at spaces, or inside a word that is longer than a line. Indents the first line by two and the rest by four. */
 export function wrapToColumns(text: string, columns: number): string[] {
   const lines: string[] = [];
   for (const paragraph of printableLines(text).replaceAll('\t', ' ').split('\n')) {

@@ -1,27 +1,27 @@
-/** What a command says of an operation once it no longer follows it. */
+/** Prints an operation's outcome when the command stops following it. */
 import { EXIT, type ExitCode } from '../../connections/errors.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
 import type { OperationFailure } from '../operations/outcome.ts';
 import type { Output } from './output.ts';
 
 export interface FollowOptions {
-  /** Return at once. */
+  /** Return immediately instead of following. */
   readonly detach?: boolean | undefined;
-  /** Return after this long, milliseconds. */
+  /** Stop following after this many milliseconds. */
   readonly wait?: number | undefined;
-  /** A line per change also on a terminal, where other lines come in between. */
+  /** Print one line per change even on a terminal, because other output is interleaved. */
   readonly plain?: boolean | undefined;
-  /** Which run of the operation; the last without it. */
+  /** The run to follow (default: the latest). */
   readonly runId?: string | undefined;
 }
 
-/** How an operation stands when following it ends; `state` is what scripts look at. */
+/** The operation's status when the command stops following it. Scripts check `state`. */
 export type Outcome<R> =
   | { readonly operation: string; readonly state: 'done'; readonly result: R }
   | { readonly operation: string; readonly state: 'failed'; readonly error: OperationFailure }
   | { readonly operation: string; readonly state: 'running' };
 
-/** Prints how the operation stands and returns the exit code. */
+/** Prints the outcome and returns the exit code. */
 export function conclude<R>(
   output: Output,
   outcome: Outcome<R>,
@@ -37,19 +37,19 @@ export function conclude<R>(
       output.progress(
         `error: ${printableMessage(outcome.error.message)}\n  operation: ${outcome.operation} (${outcome.error.type})`,
       );
-      return FAILED[outcome.error.type] ?? EXIT.failed;
+      return EXIT_CODE_BY_FAILURE[outcome.error.type] ?? EXIT.failed;
     case 'running': {
       output.result({ format: 'outcome/1', ...outcome }, options.detach === true ? outcome.operation : '');
       output.progress(
-        `${outcome.operation} goes on; look again with: zonewright op show ${outcome.operation} --follow`,
+        `${outcome.operation} is still running; follow it with: zonewright op show ${outcome.operation} --follow`,
       );
       return options.detach === true ? EXIT.done : EXIT.waiting;
     }
   }
 }
 
-/** An operation that refused its input or its plan made nothing. */
-const FAILED: Readonly<Record<string, ExitCode>> = {
+/** Failure types with their own exit code. In each case the operation stopped before it changed anything. */
+const EXIT_CODE_BY_FAILURE: Readonly<Record<string, ExitCode>> = {
   InvalidInput: EXIT.usage,
   Declined: EXIT.refused,
   Conflict: EXIT.refused,

@@ -1,19 +1,19 @@
-/** Asks a person before something is changed; never where nobody can answer. */
+/** Prompts for confirmation before a change. Fails instead of blocking if there is no terminal. */
 import { createInterface } from 'node:readline/promises';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { printable } from '../../domain/text/printable.ts';
 import type { Output } from './output.ts';
 
 export interface Confirmation {
-  /** What will happen, as a question: `Remove the images of the sandbox?`. */
+  /** The prompt, e.g. `Remove the images of the sandbox?`. */
   readonly question: string;
   readonly yes?: boolean | undefined;
 }
 
 /**
- * Returns when the answer is yes.
+ * Returns if the user confirms or passed `--yes`.
  *
- * @throws {ClientError} with exit code 2 without `--yes` and a terminal, 3 when the person says no
+ * @throws {ClientError} with exit code 2 if there is neither `--yes` nor a terminal, or 3 if the user declines
  */
 export async function confirm(output: Output, { question, yes }: Confirmation): Promise<void> {
   if (yes === true) return;

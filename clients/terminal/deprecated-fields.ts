@@ -13,11 +13,11 @@ import { defaultSoakSeconds } from '../../domain/services/plan/rollout-settings.
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import type { Blocked, NodeLoad } from '../../domain/zone/kubernetes/drain.ts';
 
-/** `etcd backup --every`: `retention` is the zone's rules. */
+/** `etcd backup --every`: adds `retention`, a copy of the zone's retention rules. */
 export const deprecatedScheduleFields = (plan: object): { readonly retention?: Retention } =>
   'rules' in plan ? { retention: plan.rules as Retention } : {};
 
-/** `node join --count`: `joins` is `operations`. */
+/** `node join --count`: adds `joins`, the old name of `operations`. */
 export const deprecatedOutcomesFields = (
   types: readonly string[],
   operations: readonly unknown[],
@@ -28,7 +28,7 @@ type BackupWithHashes = Omit<Backup, 'snapshot'> & {
   readonly snapshot?: SnapshotRecord & { readonly hashes: readonly SnapshotRecord['hash'][] };
 };
 
-/** `etcd backups`: `snapshot.hashes` holds `snapshot.hash`, unless the stored record has a list of its own. */
+/** `etcd backups`: adds `snapshot.hashes` as `[snapshot.hash]`, unless the stored record already has that list. */
 export function withSnapshotHashes({ snapshot, ...backup }: Backup): BackupWithHashes {
   return snapshot === undefined ? backup : { ...backup, snapshot: { hashes: [snapshot.hash], ...snapshot } };
 }
@@ -51,11 +51,11 @@ function withOldRollFields(plan: RollPlan): RollWithOldFields {
   };
 }
 
-/** `service roll --plan`: `options.soakSeconds` is always there, and `shape.group` is `spec.scheduling_group`. */
+/** `service roll --plan`: always sets `options.soakSeconds`, and copies `spec.scheduling_group` to `shape.group`. */
 export const withOldChangeFields = (plan: ServiceChange): RollWithOldFields | Adjustment =>
   'next' in plan ? withOldRollFields(plan) : withSoakOption(plan);
 
-/** `service plan`: the same for each change. */
+/** `service plan`: adds the fields of {@link withOldChangeFields} to each change. */
 export const withOldApplyFields = (
   plan: ApplyPlan,
 ): Omit<ApplyPlan, 'rolls'> & { readonly rolls: readonly RollWithOldFields[] } => ({
@@ -64,7 +64,7 @@ export const withOldApplyFields = (
   adjustments: plan.adjustments.map(withSoakOption),
 });
 
-/** `image bake --plan`: `content.rootDevice` and `content.recipe.test`. */
+/** `image bake --plan`: adds `content.rootDevice` and `content.recipe.test`. */
 export const withOldBakeFields = (
   content: BakeContent,
   rootDevice: string | undefined,
@@ -75,7 +75,7 @@ export const withOldBakeFields = (
   recipe: { ...content.recipe, test },
 });
 
-/** `etcd restore --plan`: `needs` is the keys of `uses`. */
+/** `etcd restore --plan`: adds `needs`, the keys of `uses`. */
 export const deprecatedRestoreFields = (uses: object): { readonly needs: readonly string[] } => ({
   needs: Object.keys(uses).toSorted(),
 });
@@ -84,7 +84,7 @@ type LoadWithBudgets = Omit<NodeLoad, 'blocked'> & {
   readonly blocked: readonly (Blocked & { readonly budget?: string })[];
 };
 
-/** `node remove --plan`: `load.blocked[].budget`, as `<namespace>/<name>`. Borders report the name only within `because`. */
+/** `node remove --plan`: adds `load.blocked[].budget` (`<namespace>/<name>`), parsed from the border's `because` text. */
 export const withBlockingBudgets = (load: NodeLoad): LoadWithBudgets => ({
   ...load,
   blocked: load.blocked.map((blocked) => {
@@ -93,7 +93,7 @@ export const withBlockingBudgets = (load: NodeLoad): LoadWithBudgets => ({
   }),
 });
 
-/** `start`: the fields of `zone` and of `results` were at the top level. The current fields win where names collide. */
+/** `start`: copies the fields of `results` or `zone` to the top level. Current fields win if names collide. */
 export const withOldStartFields = <const D extends StartDocument>(document: D): D & OldStartFields => ({
   ...(document.results ?? (document.zone as object | null)),
   ...document,
@@ -105,7 +105,7 @@ interface StartDocument {
   readonly results?: object;
 }
 
-/** Of a zone that was there already. */
+/** Present if the zone already existed. */
 interface OldStartFields {
   readonly domain?: string;
   readonly state?: string;

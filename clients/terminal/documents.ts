@@ -1,6 +1,6 @@
 /**
- * What commands print with `--json`, by its `format`. The number rises when what a field means changes or one goes; new
- * fields come without notice. `docs/json.md` is written from here: `node schema/generate.ts`.
+ * The documents that commands print with `--json`, keyed by `format`. The version number increases when a field is removed
+ * or changes its meaning; fields may be added at any time. `node schema/generate.ts` generates `docs/json.md` from this file.
  */
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import type { WorkerVersion } from '../../connections/deployments.ts';
@@ -37,32 +37,32 @@ import type { SetupDocument } from '../setup/account.ts';
 import type { WatchState } from '../zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
 
-export interface Documents extends AccountDocuments, CertificateDocuments {
-  /** Instead of any other: why a command ended with another code than 0 before it had a result. */
+export interface Documents {
+  /** Any command that fails before it has a result. */
   'error/1': { readonly error: FailureReport };
-  /** `help`, `--help`, `--version`: the same words as without `--json`. */
+  /** `help`, `--help`, `--version`: the same text as without `--json`. */
   'text/1': { readonly text: string };
 
-  /** Every command that starts or follows an operation: how it stands when the command ends. */
+  /** Any command that starts or follows an operation: the operation's status when the command exits. */
   'outcome/1': OutcomeDocument;
-  /** The same, where a command starts several operations, one after the other. */
+  /** A command that runs several operations in sequence: one `outcome/1` for each. */
   'outcomes/1': { readonly operations: readonly unknown[] };
-  /** `--plan`, `zone plan`, `service plan`: what would be done, in fields of its own for each type of operation. */
+  /** `--plan`, `zone plan`, `service plan`: the plan. Its fields depend on the type of operation. */
   'plan/1': object;
-  /** The same, of several operations. */
+  /** `--plan` for a command that runs several operations: one plan for each. */
   'plans/1': { readonly plans: readonly unknown[] };
-  /** `--every`: the schedule that was made or changed. */
+  /** `--every`: the schedule that was created or updated. */
   'scheduled/1': { readonly schedule: string; readonly created: boolean; readonly everyMs: number };
 
   /** `op list` */
   'operations/1': { readonly operations: readonly Omit<OperationSummary, 'said'>[] };
-  /** `op show`: its steps; `record` where they are from the zone store. */
+  /** `op show`: the operation and its steps. `record` is present if the steps were read from the zone store. */
   'operation/1': {
     readonly operation: Omit<OperationSummary, 'said'>;
     readonly steps: readonly StepView[];
-    /** While it is open. */
+    /** Present while the operation is open. */
     readonly explanation?: Explained['explanation'];
-    /** Once it has ended: who decided what, and what came of it. */
+    /** Present once the operation has ended, like `result` and `error`. */
     readonly decisions?: Explained['explanation']['decisions'];
     readonly result?: unknown;
     readonly error?: Pick<OperationFailure, 'message'> & Partial<OperationFailure>;
@@ -70,14 +70,14 @@ export interface Documents extends AccountDocuments, CertificateDocuments {
   };
   /** `op explain` */
   'explanation/1': Explained;
-  /** `op decide`, `approve`, `reject`, `retry`: the operation's answer to the decision. */
+  /** `op decide`, `approve`, `reject`, `retry`: the decision and the operation's response. */
   'decision/1': {
     readonly operation: string;
     readonly question: string;
     readonly choice: string;
     readonly answer: string;
   };
-  /** `op pause`, `resume`, `abort`: the operation's answer. */
+  /** `op pause`, `resume`, `abort`: the operation's response. */
   'control/1': { readonly operation: string; readonly control: string; readonly answer: string };
 
   /** `zone list` */
@@ -88,13 +88,13 @@ export interface Documents extends AccountDocuments, CertificateDocuments {
     > & {
       readonly parts: number;
       readonly operation: string | null;
-      /** True where the names of the environment lead to it. */
+      /** Whether the environment's DNS records point at this zone. */
       readonly promoted: boolean;
     })[];
   };
-  /** `zone show`: how the zone is, and its manifest. */
+  /** `zone show`: the zone's manifest and current status. */
   'zone/1': Omit<ZoneManifest, 'format'> & ZoneOverview;
-  /** `zone health`: each layer needs those before it. */
+  /** `zone health`: the health of each layer. A layer depends on those before it. */
   'health/1': {
     readonly zone: string;
     readonly healthy: boolean;
@@ -104,15 +104,15 @@ export interface Documents extends AccountDocuments, CertificateDocuments {
     /** When the zone's certificates expire. An expired one makes `healthy` false. */
     readonly certificates: ZoneCertificates;
   };
-  /** `zone watch`; the rules are absent once it has ended. */
+  /** `zone watch`: the replacement settings, which are absent after `--end`. */
   'watch/1': WatchState;
-  /** `zone tunnel`, once it is open; it ends with the command. */
+  /** `zone tunnel`: printed when the tunnel is open. The tunnel closes when the command exits. */
   'tunnel/1': { readonly zone: string; readonly node: string; readonly address: string };
-  /** `zone ssh` and `zone tunnel` with a command: what came of that. */
+  /** `zone ssh` and `zone tunnel` with a command: that command's exit code and output. */
   'ran/1': { readonly exitCode: number; readonly stdout: string; readonly stderr: string };
   /** `node list` */
   'machines/1': MachinesSeen & { readonly zone: string };
-  /** `zone logs`, `service logs`, `node logs`: the oldest first. */
+  /** `zone logs`, `service logs`, `node logs`: oldest line first. */
   'logs/1': { readonly zone: string; readonly lines: readonly LogLine[] };
   /** `service list` */
   'services/1': { readonly services: readonly ServiceSummary[] };
@@ -122,20 +122,20 @@ export interface Documents extends AccountDocuments, CertificateDocuments {
   'service/1': RecordedService & {
     readonly zone: string;
     readonly service: string;
-    /** Where it answers from outside the zone. */
+    /** The service's URLs outside the zone. */
     readonly urls: readonly string[];
-    /** As they are at this moment; null when nobody in the zone answers. */
+    /** Live status of the instances; null if the zone's Temporal worker is not responding. */
     readonly instances: readonly InstanceState[] | null;
   };
-  /** `service history`: the oldest first. */
+  /** `service history`: oldest revision first. */
   'revisions/1': { readonly zone: string; readonly service: string; readonly revisions: readonly Revision[] };
-  /** `secret list`: never values */
+  /** `secret list`: never includes the values. */
   'secrets/1': {
     readonly secrets: readonly {
       readonly name: string;
-      /** The latest last. */
+      /** Oldest first. */
       readonly versions: readonly SecretVersion[];
-      /** Services of active zones: `web of zone03`. */
+      /** The services in active zones that use the secret, e.g. `web of zone03`. */
       readonly usedBy: readonly string[];
     }[];
   };
@@ -158,7 +158,7 @@ export interface Documents extends AccountDocuments, CertificateDocuments {
   'images/1': { readonly images: readonly BakedImage[] };
   /** `image show` */
   'image/1': BakedImage & { readonly users: readonly string[] };
-  /** `image rm`, `image gc`: ids of what should go, and of what went. */
+  /** `image rm`, `image gc`: the ids of the images selected for deletion (`remove`) and of those deleted (`removed`). */
   'removed-images/1': { readonly remove: readonly string[]; readonly removed: readonly string[] };
 
   /** `schedule list` */
@@ -182,7 +182,7 @@ export interface Documents extends AccountDocuments, CertificateDocuments {
   'contexts/1': { readonly contexts: readonly { readonly name: string; readonly current: boolean }[] };
   /** `context use` */
   'used-context/1': { readonly name: string };
-  /** `context show`: without credentials. */
+  /** `context show`: the context, without credentials. */
   'context/1': Omit<ZonewrightContext, 'aws'> & {
     readonly aws: Omit<ZonewrightContext['aws'], 'credentials'>;
   };
@@ -201,11 +201,11 @@ export interface Documents extends AccountDocuments, CertificateDocuments {
   'stopped-sandbox/1': { readonly stopped: boolean };
   /** `sandbox reset` */
   'removed-sandbox/1': { readonly removed: boolean };
-  /** `start`: the zone that is there, or what came of its creation and of each command that was shown. */
+  /** `start`: the existing zone, or the results of creating it and of each later demo command. */
   'start/1': {
     readonly zone: unknown;
     readonly results?: Readonly<Record<string, unknown>>;
-    /** Requests that were sent meanwhile. */
+    /** The requests that the demo sent to the service. */
     readonly load?: { readonly sent: number; readonly failed: number } | null;
   };
   /** `toolchain install` */
@@ -219,58 +219,49 @@ export interface Documents extends AccountDocuments, CertificateDocuments {
       readonly problem?: string;
     }[];
   };
-  /** What `notify serve` tells: the body that a webhook is sent, and what a command reads from stdin. */
+  /** `notify serve`: the body of a webhook request, and the stdin of a command receiver. */
   'notification/1': Notification;
-  /** `notify test`: who has it, and why others have not; exit code 1 where anybody has not. */
+  /** `notify test`: each receiver, with an error if delivery failed. Any failure makes the exit code 1. */
   'notified/1': { readonly receivers: readonly { readonly name: string; readonly error?: string }[] };
-  /** `dashboard`, once it answers; it ends with the command. */
+  /** `dashboard`: printed when the server is listening. The server stops when the command exits. */
   'dashboard/1': { readonly url: string };
   /** `completion` */
   'completion/1': { readonly shell: string; readonly script: string };
-}
-
-export type Format = keyof Documents;
-export type Document = { [F in Format]: { readonly format: F } & Documents[F] }[Format];
-
-export type OutcomeDocument =
-  /** What the operation returned; `operation` is null where there was nothing to do. */
-  | { readonly operation: string | null; readonly state: 'done'; readonly result: unknown }
-  | { readonly operation: string; readonly state: 'failed'; readonly error: OperationFailure }
-  /** It goes on: the command was detached, or `--wait` ran out. */
-  | { readonly operation: string; readonly state: 'running' };
-
-// What commands print with `--json` that look at an AWS account or change it, as a part of `documents.ts`.
-
-export interface AccountDocuments {
-  /** `aws policy`: IAM policies by the host of workers that they are for. */
+  /** `aws policy`: IAM policies by worker role. */
   'policies/1': { readonly policies: Readonly<Record<string, object>> };
-  /** `aws setup`: what it changes or has changed in the account, and what was there before it. */
+  /** `aws setup`: the planned or applied changes, and the resources that already existed. */
   'setup/1': SetupDocument;
-  /** `aws setup --template`: for CloudFormation. */
+  /** `aws setup --template`: the CloudFormation template. */
   'template/1': { readonly template: object };
-  /** `zone delegation`: what the domain above zones must say of them, by zone, and what it says today. */
+  /** `zone delegation`: for each zone, the NS record that its parent domain needs and the current name servers. */
   'delegations/1': {
     readonly delegationSet: DelegationSet;
     readonly zones: readonly (Pick<Naming, 'domain' | 'parent' | 'actual'> & {
       readonly record: DnsRecord;
     })[];
   };
-  /** `doctor`: what an environment lacks, by the check that found it; exit code 3 where it lacks anything. */
+  /** `doctor`: what the environment is missing, by check. The exit code is 3 if anything is missing. */
   'diagnosis/1': Diagnosis;
-}
 
-// What commands print with `--json` that are about certificates, as a part of `documents.ts`.
-
-export interface CertificateDocuments {
-  /** `zone kubeconfig`: the file that the zone is in now, as whom and how long; `port` is that of `zone tunnel`. */
+  /** `zone kubeconfig`: the file that was written, its user and its expiry. `port` is the local port of `zone tunnel`. */
   'kubeconfig/1': Pick<Pass, 'person' | 'may' | 'expiresAt'> & {
     readonly zone: string;
     readonly file: string;
     readonly context: string;
     readonly port: number;
-    /** At that port of this computer, unless the zone's file has an `api`. */
+    /** The API server's URL: `port` on localhost, unless the zone file has an `api` section. */
     readonly server: string;
   };
-  /** `pki convert`: what becomes of each certificate and pair of keys. */
+  /** `pki convert`: how each certificate and key pair is converted. */
   'converted-catalog/1': { readonly converted: readonly Converted[] };
 }
+
+export type Format = keyof Documents;
+export type Document = { [F in Format]: { readonly format: F } & Documents[F] }[Format];
+
+export type OutcomeDocument =
+  /** The operation's result. `operation` is null if there was nothing to do. */
+  | { readonly operation: string | null; readonly state: 'done'; readonly result: unknown }
+  | { readonly operation: string; readonly state: 'failed'; readonly error: OperationFailure }
+  /** The operation is still running: the command used `--detach`, or `--wait` expired. */
+  | { readonly operation: string; readonly state: 'running' };

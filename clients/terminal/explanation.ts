@@ -1,4 +1,4 @@
-/** What an operation says of itself, as lines. */
+/** Formats an operation's status for `op explain` and `op show`. */
 import { stringify } from 'yaml';
 import type { Explanation, StepView } from '../../domain/explain.ts';
 import { personName, reasonSuffix } from '../../domain/text/people.ts';
@@ -8,28 +8,28 @@ import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { table } from './output.ts';
 import { unpolledLine, waitLines } from './screen.ts';
 
-/** Who wanted it and why. */
+/** The user or schedule that started the operation, and the reason. */
 export const startedLine = (explanation: Pick<Explanation, 'actor' | 'actorName' | 'reason'>): string =>
   `started by ${personName(explanation)}${reasonSuffix(explanation.reason)}`;
 
-/** What people decided about it. */
+/** One line for each answered question. */
 export const decisionLines = ({ decisions }: Pick<Explanation, 'decisions'>): string[] =>
   decisions.map(
     ({ question, choice, at, reason, ...by }) =>
       `decided: ${question}: ${choice} (${personName(by)}, ${moment(at)}${reasonSuffix(reason)})`,
   );
 
-/** What came of it, a line for each thing; nothing where it gives nothing. */
+/** The operation's result as YAML; empty if it has none. */
 export const resultText = (result: unknown): string =>
   result === undefined || result === null ? '' : stringify(result).trimEnd();
 
-/** When it was made is not since when it is undone. */
+/** Omits the time while a step is being undone, because `startedAt` refers to the step and not to its undo. */
 const stepLine = ({ state, summary, startedAt }: StepView): string =>
   state === 'undoing'
-    ? `being undone: ${printable(summary)}`
-    : `at work: ${printable(summary)}${startedAt ? ` since ${moment(startedAt)}` : ''}`;
+    ? `undoing: ${printable(summary)}`
+    : `running: ${printable(summary)}${startedAt ? ` since ${moment(startedAt)}` : ''}`;
 
-/** For whoever has to type them into a form. */
+/** The DNS records that the user must add, as a table for copying into a DNS provider's form. */
 function recordsToAdd({ waits }: Pick<Explanation, 'waits'>): string[] {
   const records = waits.flatMap(({ toAdd = [] }) => toAdd);
   if (records.length === 0) return [];
@@ -43,19 +43,21 @@ export function explainText(explained: Explained): string {
   const { explanation, from, queue, steps = [], result, unpolled } = explained;
   const { operation, type, zone, state, youCan } = explanation;
   const headline = printableMessage(explanation.headline);
-  const says = headline === state ? state : `${state}, ${headline}`;
+  const status = headline === state ? state : `${state}, ${headline}`;
   return [
-    `${operation} (${type}${zone === undefined ? '' : `, zone ${zone}`}): ${says}`,
+    `${operation} (${type}${zone === undefined ? '' : `, zone ${zone}`}): ${status}`,
     startedLine(explanation),
     ...steps.map(stepLine),
-    // What it asks is in the first line already.
-    ...waitLines(explanation, 'once').filter((line) => line !== headline),
+    // The headline already contains the question.
+    ...waitLines(explanation).filter((line) => line !== headline),
     ...recordsToAdd(explanation),
     ...(youCan.length > 0 ? [`you can: ${youCan.join(', ')}`] : []),
     ...decisionLines(explanation),
     ...(state === 'done' && resultText(result) !== '' ? [resultText(result)] : []),
     ...unpolled.map(unpolledLine),
-    ...(from === 'memo' ? [`No worker of "${queue}" answered; this is what the operation said last.`] : []),
-    ...(from === 'record' ? ['from its record: Temporal does not know it any more'] : []),
+    ...(from === 'memo'
+      ? [`No Temporal worker on task queue "${queue}" responded; this is the last reported status.`]
+      : []),
+    ...(from === 'record' ? ['read from the zone store: Temporal no longer has this operation'] : []),
   ].join('\n');
 }

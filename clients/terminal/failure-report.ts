@@ -1,9 +1,9 @@
-/** Why a command ended without a result, as programs read it. */
+/** The machine-readable reason why a command failed. */
 export interface FailureReport {
   readonly type: string;
   readonly message: string;
   readonly expectation?: string;
   readonly exitCode: number;
-  /** What was underneath, nearest first. */
+  /** The underlying causes, outermost first. */
   readonly causes: readonly string[];
 }

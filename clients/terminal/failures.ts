@@ -1,4 +1,4 @@
-/** Turns what was thrown into what a person reads and what the shell gets. */
+/** Converts a thrown error into a message and an exit code. */
 import { inspect } from 'node:util';
 import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
 import { InvalidInput, ZonewrightError, type FailureType } from '../../domain/errors.ts';
@@ -7,8 +7,8 @@ import { printableMessage } from '../../domain/text/printable.ts';
 import type { FailureReport } from './failure-report.ts';
 import type { Output } from './output.ts';
 
-/** Exit code of our own failures when they stop a command before it started anything. */
-const EXIT_OF: Partial<Record<FailureType, ExitCode>> = {
+/** Exit codes for failures that stop a command before it starts an operation. */
+const EXIT_CODE_BY_FAILURE: Partial<Record<FailureType, ExitCode>> = {
   InvalidInput: EXIT.usage,
   Conflict: EXIT.refused,
   GateFailed: EXIT.refused,
@@ -16,7 +16,7 @@ const EXIT_OF: Partial<Record<FailureType, ExitCode>> = {
   CloudRefused: EXIT.refused,
 };
 
-/** Prints the error and returns the exit code; the stack only with `ZONEWRIGHT_DEBUG=1`. */
+/** Prints the error and returns the exit code. Prints the stack only with `ZONEWRIGHT_DEBUG=1`. */
 export function reportError(error: unknown, output: Output): number {
   const report = describeError(error);
   const lines = [`error: ${printableMessage(report.message)}`];
@@ -43,21 +43,21 @@ export function describeError(error: unknown): FailureReport {
 }
 
 function exitCodeOf(error: Error): number {
-  if (error instanceof ZonewrightError) return EXIT_OF[error.type] ?? EXIT.failed;
-  // ClientError, and the errors of the sandbox, say their own.
+  if (error instanceof ZonewrightError) return EXIT_CODE_BY_FAILURE[error.type] ?? EXIT.failed;
+  // ClientError and the sandbox's errors carry their own exit code.
   if ('exitCode' in error && typeof error.exitCode === 'number') return error.exitCode;
   if (error.name === 'ToolUnavailableError') return EXIT.usage;
   return error.name === 'AbortError' ? 130 : EXIT.failed;
 }
 
-/** First lines of the chain of causes, without those that their wrapper repeats. */
+/** The first line of each cause, omitting those that an outer message already contains. */
 function causesOf(error: Error): string[] {
   const causes: string[] = [];
-  let said = reasonOf(error);
+  let shown = reasonOf(error);
   for (let { cause } = error; cause instanceof Error; { cause } = cause) {
     const [first = ''] = reasonOf(cause).split('\n');
-    if (!said.includes(first)) causes.push(first);
-    said += first;
+    if (!shown.includes(first)) causes.push(first);
+    shown += first;
   }
   return causes;
 }

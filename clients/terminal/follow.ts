@@ -1,4 +1,5 @@
-/** Follows an operation until it ends, until `--wait` runs out, or until Ctrl-C detaches; it never aborts anything. */
+/** Follows an operation until it ends, `--wait` expires or the user presses Ctrl-C. Never aborts the operation. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { WorkflowFailedError, type Client, type WorkflowHandle } from '@temporalio/client';
 import { uiLink } from '../../connections/contexts.ts';
 import type { Session } from '../../connections/session.ts';
@@ -13,7 +14,7 @@ import { openScreen } from './screen.ts';
 
 const POLL_MS = 1_000;
 
-/** Follows the operation and shows on stderr where it is found, and its steps. */
+/** Follows the operation, and prints its Temporal UI link and its steps on stderr. */
 export async function follow<R>(
   { client, context }: Session,
   handle: WorkflowHandle,
@@ -34,7 +35,7 @@ export async function follow<R>(
   const cancelTimer = options.wait === undefined ? undefined : setLongTimeout(interrupt, options.wait);
   const screen = ownScreen ?? openScreen(options.plain);
   const watching = watch(client, { id: operation, runId: options.runId }, screen, stop.signal);
-  // A call that is under way when the connection closes would be tried again on a channel that is no more.
+  // Wait for the poller to stop. A call in flight when the connection closes would be retried on a closed channel.
   const stopWatching = async (): Promise<void> => {
     stop.abort();
     await watching.catch(() => undefined);
@@ -54,34 +55,34 @@ export async function follow<R>(
   }
 }
 
-/** Nothing is shown any more once told to stop, however late the answers come. */
 interface Followed {
   readonly id: string;
   readonly runId: string | undefined;
 }
 
+/** Polls the operation and updates the screen. Responses that arrive after the abort are dropped. */
 async function watch(
   client: Client,
   { id, runId }: Followed,
   screen: Screen,
   signal: AbortSignal,
 ): Promise<void> {
-  let look: Look | undefined;
+  let snapshot: Look | undefined;
   while (!signal.aborted) {
-    const last = look;
-    look = await untilAnswered(signal, () =>
+    const last = snapshot;
+    snapshot = await retryWhileUnreachable(signal, () =>
       client.withAbortSignal(signal, () => lookAgain(client, id, last, runId)),
     );
-    if (!signal.aborted) screen.show(look);
+    if (!signal.aborted) screen.show(snapshot);
     await pause(POLL_MS, signal);
   }
 }
 
-/** An operation goes on while Temporal is away for a while, and so does who follows it. */
-async function untilAnswered<T>(signal: AbortSignal, ask: () => Promise<T>): Promise<T> {
+/** Retries while Temporal is unreachable. The operation survives such an outage, so the command keeps following it. */
+async function retryWhileUnreachable<T>(signal: AbortSignal, call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
-      return await ask();
+      return await call();
     } catch (error) {
       if (signal.aborted || !isSilence(error)) throw error;
       await pause(POLL_MS, signal);
@@ -94,18 +95,11 @@ async function drawEnd(client: Client, { id, runId }: Followed, screen: Screen):
   screen.show({ progress, explanation: undefined, unpolled: [] });
 }
 
+/** Resolves early, without an error, if the signal aborts. */
 const pause = (ms: number, signal: AbortSignal): Promise<void> =>
-  new Promise((resolve) => {
-    const timer = setTimeout(done, ms);
-    function done(): void {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', done);
-      resolve();
-    }
-    signal.addEventListener('abort', done);
-  });
+  sleep(ms, undefined, { signal }).catch(() => undefined);
 
-/** Waits for the result; `running` when told to stop waiting. */
+/** Waits for the operation's result. Returns `running` if the signal aborts first. */
 async function outcomeOf<R>(
   client: Client,
   handle: WorkflowHandle,
@@ -113,7 +107,7 @@ async function outcomeOf<R>(
 ): Promise<Outcome<R>> {
   const operation = handle.workflowId;
   try {
-    const result = await untilAnswered(signal, () =>
+    const result = await retryWhileUnreachable(signal, () =>
       client.withAbortSignal(signal, () => handle.result() as Promise<R>),
     );
     return { operation, state: 'done', result };

@@ -1,4 +1,4 @@
-/** Where a command's words go: its result to stdout (text or one JSON document), everything else to stderr. */
+/** Command output and tables. The result goes to stdout, as text or one JSON document; everything else goes to stderr. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Command } from 'commander';
 import type { ExitCode } from '../../connections/errors.ts';
@@ -9,13 +9,13 @@ import { cellText, columnsOf, cutToColumns, padToColumns } from './columns.ts';
 
 export interface Output {
   readonly json: boolean;
-  /** Columns of the terminal that reads the result; absent where a program does. */
+  /** Terminal width in columns; undefined if stdout is not a terminal. */
   readonly width?: number | undefined;
-  /** The one result of the command: the document with `--json`, else the text. */
+  /** Prints the command's single result: the document with `--json`, otherwise the text. */
   result(document: Document, text: string): void;
-  /** A line of a result that comes bit by bit and may have no end; not with `--json`. */
+  /** Prints one line of a streamed result, such as logs. Not used with `--json`. */
   line(text: string): void;
-  /** What happens meanwhile; never part of the result. */
+  /** Prints a progress message, which is never part of the result. */
   progress(line: string): void;
   /** Replaces the usual display of plans and running operations. */
   readonly presenter?: Presenter;
@@ -25,7 +25,7 @@ export function outputOf(options: { readonly json?: boolean }): Output {
   const json = options.json === true;
   return {
     json,
-    // 0 where nobody knows how wide the terminal is.
+    // `columns` is 0 if the terminal's size is unknown.
     width: process.stdout.columns || undefined,
     result: (document, text) => write(process.stdout, json ? jsonOf(document) : printableLines(text)),
     line: (text) => write(process.stdout, printableLines(text)),
@@ -33,59 +33,61 @@ export function outputOf(options: { readonly json?: boolean }): Output {
   };
 }
 
-/** What another program has written is passed on unchanged, as it is without `--json`. */
+/** Another program's output (`ran/1`) is passed through unescaped, as it is without `--json`. */
 const jsonOf = (document: Document): string =>
   document.format === 'ran/1' ? JSON.stringify(document, null, 2) : printableJson(document, 2);
 
-const heard = new AsyncLocalStorage<Output>();
+const currentOutput = new AsyncLocalStorage<Output>();
 
-/** Runs commands whose words go to `output`, whatever they are told. */
-export const withOutput = <T>(output: Output, run: () => T): T => heard.run(output, run);
+/** Sends the output of all commands started inside `run` to `output`, regardless of their flags. */
+export const withOutput = <T>(output: Output, run: () => T): T => currentOutput.run(output, run);
 
 const write = (stream: NodeJS.WriteStream, text: string): void => {
   if (text !== '') stream.write(`${text.trimEnd()}\n`);
 };
 
-/** Makes a commander action of a verb that takes its output first, then its arguments and its options. */
+/** Wraps a handler as a commander action. The handler receives the output, then the arguments, then the options. */
 export function verb<A extends readonly unknown[]>(
   run: (output: Output, ...args: A) => Promise<ExitCode | void>,
 ): (...all: unknown[]) => Promise<void> {
   return async (...all) => {
     const command = all.at(-1) as Command;
-    const output = heard.getStore() ?? outputOf(command.opts());
+    const output = currentOutput.getStore() ?? outputOf(command.opts());
     process.exitCode = (await run(output, ...(all.slice(0, -1) as unknown as A))) ?? 0;
   };
 }
 
-/** Between columns. */
+/** Spaces between columns. */
 const GAP = 2;
-/** Less of a sentence says nothing. */
-const LEAST = 20;
+/** Text columns are not truncated below this width, because they would become unreadable. */
+const MIN_TEXT_WIDTH = 20;
 
 /** Chinese, Japanese and Thai are written without spaces. */
 const isProse = (cell: string): boolean =>
   /[ \p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Thai}]/u.test(cell);
 
 /**
- * Rows under headings, columns as wide as they need to be. Names, ids and times stay whole, whatever the width: where there is no room,
- * sentences are cut, and then each row takes lines of its own.
+ * Formats rows as aligned columns. If the table is too wide, the widest text column is truncated. If that is not enough,
+ * each row is printed as a block of lines. Names, ids and times are never truncated.
  *
- * @param width columns in a line; those of the terminal that reads the result
+ * @param width maximum line width (default: the terminal's)
  */
 export function table(
   head: readonly string[],
   cells: ReadonlyArray<readonly string[]>,
-  width = heard.getStore()?.width ?? Infinity,
+  width = currentOutput.getStore()?.width ?? Infinity,
 ): string {
   const rows = cells.map((row) => row.map(cellText));
   const widths = head.map((title, at) =>
     Math.max(title.length, ...rows.map((row) => columnsOf(row[at] ?? ''))),
   );
   const spare = width - widths.reduce((total, one) => total + one + GAP, -GAP);
-  const isSentence = widths.map((one, at) => one > LEAST && rows.some((row) => isProse(row[at] ?? '')));
+  const isSentence = widths.map(
+    (one, at) => one > MIN_TEXT_WIDTH && rows.some((row) => isProse(row[at] ?? '')),
+  );
   const longest = Math.max(...widths.filter((_, at) => isSentence[at]));
   const shorter = longest + Math.min(0, spare);
-  if (spare < 0 && shorter < LEAST) return rows.map((row) => block(head, row, width)).join('\n');
+  if (spare < 0 && shorter < MIN_TEXT_WIDTH) return rows.map((row) => block(head, row, width)).join('\n');
   const shown = widths.map((one, at) => (isSentence[at] && one === longest ? shorter : one));
   const line = (row: readonly string[]): string =>
     row
@@ -95,7 +97,7 @@ export function table(
   return [head.map((title) => title.toUpperCase()), ...rows].map(line).join('\n');
 }
 
-/** The first cell, and below it as many of the others in a line as there is room for. */
+/** Formats one row as a block: the first cell, then the others as `title: value`, as many per line as fit. */
 function block(head: readonly string[], [first = '', ...others]: readonly string[], width: number): string {
   const lines: string[] = [];
   for (const [at, cell] of others.entries()) {

@@ -6,7 +6,7 @@ export type Shown = Pick<Look, 'progress' | 'explanation' | 'unpolled'>;
 
 export interface Screen {
   show(shown: Shown): void;
-  /** Leaves the last picture standing. */
+  /** Stops updating, and leaves the last output on the screen. */
   end(): void;
 }
 

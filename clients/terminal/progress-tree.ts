@@ -1,4 +1,4 @@
-/** Draws the steps of an operation as a tree: groups by the part of a step's name before the slash, with times. */
+/** Draws an operation's steps as a tree with durations, grouped by the part of the step id before the first slash. */
 import type { StepView } from '../../domain/explain.ts';
 import { duration } from './output.ts';
 import { cellText, columnsOf, cutToColumns } from './columns.ts';
@@ -14,11 +14,11 @@ export const PLAIN: Colors = { green: String, red: String, yellow: String, dim: 
 
 export interface TreeOptions {
   readonly colors: Colors;
-  /** Now, milliseconds since the epoch: what runs is shown with its time so far; without it, with none. */
+  /** Current time in epoch milliseconds, for the elapsed time of running steps. If absent, they show no time. */
   readonly now?: number;
-  /** Lines that fit; finished groups are folded first, then what waits is left out. */
+  /** Maximum number of lines. Finished groups collapse first, then all others that are not running. */
   readonly maxLines: number;
-  /** Columns that fit into a line; what a step is about is cut for them, what it has made stays whole. */
+  /** Maximum line width. A step's summary may be truncated; the id of its resource is shown whole or not at all. */
   readonly width?: number | undefined;
 }
 
@@ -37,7 +37,6 @@ interface Group {
   readonly steps: readonly StepView[];
 }
 
-/** Lines of the tree. */
 export function drawTree(steps: readonly StepView[], options: TreeOptions): string[] {
   const groups = groupsOf(steps);
   const open = groups.flatMap((group) => groupLines(group, options, false));
@@ -80,21 +79,22 @@ function stepLine(step: StepView, options: TreeOptions, name: string, indent: st
   const mark = paint(step.state, MARKS[step.state], colors);
   const time = spanOf([step], now);
   const free = width - indent.length - 2 - columnsOf(name);
-  const ends = [cellText(step.made ?? ''), '…'].map((made) => [time, made].map(apart).join(''));
+  const ends = [cellText(step.made ?? ''), '…'].map((resourceId) => [time, resourceId].map(withGap).join(''));
   const end = ends.find((text) => columnsOf(text) <= free) ?? '';
   const room = free - columnsOf(end);
   const failure = step.state === 'failed' ? (step.error?.split('\n')[0] ?? '') : '';
-  const error = within(apart(failure), room);
-  const about = step.summary === step.step ? '' : within(apart(step.summary), room - columnsOf(error));
-  return `${indent}${mark} ${name}${about}${colors.dim(end)}${error === '' ? '' : colors.red(error)}`;
+  const error = fitOrDrop(withGap(failure), room);
+  const summary = step.summary === step.step ? '' : fitOrDrop(withGap(step.summary), room - columnsOf(error));
+  return `${indent}${mark} ${name}${summary}${colors.dim(end)}${error === '' ? '' : colors.red(error)}`;
 }
 
-const apart = (text: string): string => (text === '' ? '' : `  ${text}`);
+const withGap = (text: string): string => (text === '' ? '' : `  ${text}`);
 
-/** A few letters say nothing: then none. */
-const within = (text: string, room: number): string => (room < 8 ? '' : cutToColumns(cellText(text), room));
+/** Truncates the text, or drops it if only a few letters would fit. */
+const fitOrDrop = (text: string, room: number): string =>
+  room < 8 ? '' : cutToColumns(cellText(text), room);
 
-/** What a group is as a whole: the state of its members that says most. */
+/** The state of a group: the most significant state among its steps. */
 function stateOf(steps: readonly StepView[]): StepView['state'] {
   const order: readonly StepView['state'][] = ['left', 'failed', 'undoing', 'running'];
   const worst = order.find((state) => steps.some((step) => step.state === state));

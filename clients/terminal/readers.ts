@@ -1,18 +1,18 @@
 /**
- * Minds who reads what is written. When nobody does any more (`| head`), the command ends quietly: as by Ctrl-C where that
- * means something, so that an operation goes on and what was half started is taken down.
+ * Ends the command quietly when its output pipe closes (`| head`). A command that handles Ctrl-C receives SIGINT, so that
+ * it detaches from its operation or cleans up what it has started.
  */
 export function mindReaders(): void {
-  let isLeaving = false;
-  const leave = (): void => {
-    if (isLeaving) return;
-    isLeaving = true;
+  let isExiting = false;
+  const exit = (): void => {
+    if (isExiting) return;
+    isExiting = true;
     if (process.listenerCount('SIGINT') === 0) process.exit();
     process.kill(process.pid, 'SIGINT');
   };
-  process.stderr.on('error', leave);
+  process.stderr.on('error', exit);
   process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
-    if (code === 'EPIPE') return leave();
+    if (code === 'EPIPE') return exit();
     process.exitCode = 1;
     process.stderr.write(`error: Cannot write the result: ${message}\n`);
   });

@@ -3,7 +3,7 @@ import { borderFix, refusedOperations } from '../../domain/zone/state/border-nee
 import type { MachineRelease } from '../../domain/zone/state/releases.ts';
 import { table } from './output.ts';
 
-/** Machines of the same role and software share a row. Below the table: what an old border prevents. */
+/** Machines with the same role and software share a row. Warnings about outdated borders follow the table. */
 export function releaseLines(zone: string, releases: readonly MachineRelease[]): string[] {
   const groups = Map.groupBy(releases, ({ role, release, imageId, agents, activities }) =>
     JSON.stringify([role, release, imageId, agents, activities]),

@@ -1,4 +1,4 @@
-/** Where the progress of an operation is shown: redrawn in place on a terminal, a line per change elsewhere. */
+/** Shows an operation's progress: redrawn in place on a terminal, and as one line per change otherwise. */
 import { createColors } from 'picocolors';
 import {
   pausedBy,
@@ -22,47 +22,81 @@ const ESC = String.fromCharCode(27);
 export const openScreen = (plain = false): Screen =>
   !plain && process.stderr.isTTY && process.env['TERM'] !== 'dumb' ? new LiveScreen() : new PlainScreen();
 
-/** Colours for stderr: not with `NO_COLOR`, not without a terminal. */
+/** Colours for stderr; disabled with `NO_COLOR` or without a terminal. */
 export const stderrColors = (): Colors =>
   process.stderr.isTTY && !process.env['NO_COLOR'] ? createColors(true) : PLAIN;
 
-/**
- * What an operation waits for, what fails, and what it asks, as lines.
- *
- * @param at `once` counts attempts and the time until deadlines; otherwise the lines are the same at every look, so that
- * none is written again only because time passes
- */
-export function waitLines(explanation: Explanation, at: 'once' | 'every look' = 'every look'): string[] {
-  const { operation, waits, progress = [], retries = [], question, paused } = explanation;
-  const when = at === 'once' ? deadline : atUtc;
-  const lines = waits.flatMap(({ what, since, until, then, toAdd = [] }) => [
-    `waits for ${what} since ${moment(since)}${until ? `, until ${when(until)}` : ''}${then ? `; then ${then}` : ''}`,
-    ...toAdd.flatMap(zoneFileLines),
-  ]);
-  lines.push(...progress, ...retries.map((retry) => retryLine(retry, at === 'once')));
-  if (paused)
-    lines.push(`paused by ${pausedBy(paused)} at ${moment(paused.since)}${reasonSuffix(paused.reason)}`);
-  if (question) lines.push(...questionLines(operation, question, when));
-  return lines.map(printableMessage);
+/** Lines that describe one reason why an operation is not advancing. */
+interface Notice {
+  readonly lines: readonly string[];
+  /** Stays the same as long as the reason does. */
+  readonly key: string;
+  /** Whether the notice can disappear and return as an activity is retried. */
+  readonly recurs: boolean;
 }
 
-/** What an operation asks, how to answer, and what happens without an answer. */
-export const questionLines = (operation: string, question: Question, when = deadline): string[] => [
+/** @param live include attempt numbers and the time left, which suit a display that is redrawn or printed once */
+function noticesOf(explanation: Explanation, live: boolean): Notice[] {
+  const { operation, waits, progress = [], retries = [], question, paused } = explanation;
+  const formatDeadline = live ? deadline : atUtc;
+  const notices: Notice[] = [];
+  for (const { what, since, until, then, toAdd = [] } of waits) {
+    const line = `waiting for ${what} since ${moment(since)}${until ? `, until ${formatDeadline(until)}` : ''}${then ? `; then ${then}` : ''}`;
+    const records = toAdd.flatMap(zoneFileLines);
+    notices.push({
+      lines: [line, ...records],
+      key: ['wait', withoutCounters(what), ...records].join(' '),
+      recurs: true,
+    });
+  }
+  for (const line of progress)
+    notices.push({ lines: [line], key: `progress ${withoutCounters(line)}`, recurs: false });
+  for (const retry of retries) {
+    const key = `retry ${retry.activity} ${retry.type} ${withoutCounters(firstLine(retry.error))}`;
+    notices.push({ lines: [retryLine(retry, live)], key, recurs: true });
+  }
+  if (paused) {
+    const line = `paused by ${pausedBy(paused)} at ${moment(paused.since)}${reasonSuffix(paused.reason)}`;
+    notices.push({ lines: [line], key: `pause ${paused.since}`, recurs: false });
+  }
+  if (question) {
+    const lines = questionLines(operation, question, formatDeadline);
+    notices.push({ lines, key: `question ${question.id}`, recurs: false });
+  }
+  return notices;
+}
+
+const TIME = /\b(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?Z?/g;
+const DURATION = /(?<![\w@./:-])(?:\d+(?:\.\d+)? ?(?:ms|s|min|m|h|d)\b ?)+/g;
+/** A number that is neither an HTTP status nor part of a name or address, such as `worker-2`, `web@7` or `10.0.0.1`. */
+const COUNTER = /(?<![\w@./:-]|\b(?:HTTP|status|answers|returned) )\d+(?:[./]\d+)?(?![\w@-]|[./:]\w)/g;
+
+const withoutCounters = (text: string): string =>
+  text.replaceAll(TIME, '#').replaceAll(DURATION, '#').replaceAll(COUNTER, '#');
+
+const firstLine = (text: string): string => text.split('\n')[0] ?? '';
+
+/** Formats an operation's waits, retries, pause and open question. */
+export const waitLines = (explanation: Explanation): string[] =>
+  noticesOf(explanation, true).flatMap(({ lines }) => lines.map(printableMessage));
+
+/** Formats a question, the command that answers it, and its default answer. */
+export const questionLines = (operation: string, question: Question, formatDeadline = deadline): string[] => [
   `asks: ${printableMessage(question.text)}`,
   `answer with: zonewright op decide ${operation} <${question.choices.join('|')}>`,
-  `without an answer until ${when(question.deadline)}: ${question.default}`,
+  `if unanswered by ${formatDeadline(question.deadline)}: ${question.default}`,
 ];
 
-function retryLine(retry: Retry, isCounted: boolean): string {
+function retryLine(retry: Retry, withAttempt: boolean): string {
   const { activity, attempt, error, since, until, next } = retry;
-  const times = since && until ? ` since ${moment(since)}, tried until ${atUtc(until)}` : '';
-  const line = `${isFailing(retry) ? `${activity} fails${times}` : 'so far'}: ${error.split('\n')[0]}`;
-  if (!isCounted) return line;
+  const times = since && until ? ` since ${moment(since)}, retrying until ${atUtc(until)}` : '';
+  const line = `${isFailing(retry) ? `${activity} failing${times}` : 'last check'}: ${firstLine(error)}`;
+  if (!withAttempt) return line;
   return `${line} (attempt ${attempt}${next === undefined ? ' now' : `: ${deadline(next)}`})`;
 }
 
 export const unpolledLine = (queue: string): string =>
-  `No worker polls "${queue}": what waits there does not move until one does.`;
+  `No Temporal worker is polling task queue "${queue}": its tasks will wait until one does.`;
 
 const atUtc = (iso: string): string => `${moment(iso)} UTC`;
 
@@ -71,7 +105,7 @@ class LiveScreen implements Screen {
 
   show(shown: Shown): void {
     const { columns, rows } = process.stderr;
-    // A terminal of which nobody knows how large it is has 0 of both.
+    // Both are 0 if the terminal's size is unknown.
     const [width, height] = [(columns || 80) - 1, (rows || 24) - 1];
     this.#draw(picture(shown, { colors: stderrColors(), now: Date.now(), width, height }));
   }
@@ -95,34 +129,53 @@ interface Frame {
   readonly height: number;
 }
 
-/** What a terminal of this size shows: steps are cut, what people must read goes on in the next line. */
+/** Renders one frame for a terminal of this size. Step lines are truncated; waits and questions are wrapped. */
 export function picture({ progress, explanation, unpolled }: Shown, frame: Frame): string[] {
   const { colors, now, width, height } = frame;
-  const said = [...(explanation ? waitLines(explanation, 'once') : []), ...unpolled.map(unpolledLine)];
-  const waits = said.flatMap((line) => wrapToColumns(line, width)).map((line) => colors.yellow(line));
+  const messages = [...(explanation ? waitLines(explanation) : []), ...unpolled.map(unpolledLine)];
+  const waits = messages.flatMap((line) => wrapToColumns(line, width)).map((line) => colors.yellow(line));
   const tree = progress
     ? drawTree(progress.steps, { colors, now, width, maxLines: Math.max(8, height - waits.length) })
-    : wrapToColumns('no worker answers; the operation goes on as soon as one does', width).map(colors.dim);
+    : wrapToColumns('no Temporal worker is responding; the operation continues when one does', width).map(
+        colors.dim,
+      );
   return [...tree, ...waits].slice(-height);
 }
 
-class PlainScreen implements Screen {
+/** Prints one line per change, for logs and pipes. A wait is printed once, and again only when its reason changes. */
+export class PlainScreen implements Screen {
   readonly #states = new Map<string, StepView['state']>();
-  #said = new Set<string>();
+  readonly #stream: Pick<NodeJS.WritableStream, 'write'>;
+  #printed = new Map<string, Notice>();
+
+  constructor(stream: Pick<NodeJS.WritableStream, 'write'> = process.stderr) {
+    this.#stream = stream;
+  }
 
   show({ progress, explanation, unpolled }: Shown): void {
-    for (const step of progress?.steps ?? []) this.#step(step);
-    const lines = [...(explanation ? waitLines(explanation) : []), ...unpolled.map(unpolledLine)];
-    for (const line of lines) if (!this.#said.has(line)) this.#write(`  ${line}`);
-    this.#said = new Set(lines);
+    const changed = (progress?.steps ?? []).filter(
+      ({ step, state }) => state !== 'waiting' && this.#states.get(step) !== state,
+    );
+    for (const step of changed) this.#printStep(step);
+    const notices: Notice[] = [
+      ...(explanation ? noticesOf(explanation, false) : []),
+      ...unpolled.map((queue) => ({ lines: [unpolledLine(queue)], key: `queue ${queue}`, recurs: false })),
+    ];
+    // Retries can alternate between reasons, so past reasons are remembered until a step changes.
+    const printed = new Map([...this.#printed].filter(([, { recurs }]) => recurs && changed.length === 0));
+    for (const notice of notices) {
+      if (!this.#printed.has(notice.key) && !printed.has(notice.key))
+        for (const line of notice.lines) this.#write(`  ${line}`);
+      printed.set(notice.key, notice);
+    }
+    this.#printed = printed;
   }
 
   end(): void {
-    this.#said.clear();
+    this.#printed.clear();
   }
 
-  #step(step: StepView): void {
-    if (step.state === 'waiting' || this.#states.get(step.step) === step.state) return;
+  #printStep(step: StepView): void {
     this.#states.set(step.step, step.state);
     const ended = step.state === 'done' || step.state === 'failed';
     const took =
@@ -133,12 +186,12 @@ class PlainScreen implements Screen {
     const error = step.error === undefined ? '' : `  ${step.error}`;
     this.#write(
       `${MARKS[step.state]} ${step.step}${what}${took}${step.made ? `  ${step.made}` : ''}${error}`,
-      // Who attaches late reads when it was, not when he came.
+      // Use the step's own time, because the user may have attached after it ended.
       step.endedAt ?? step.startedAt,
     );
   }
 
   #write(line: string, at = new Date().toISOString()): void {
-    process.stderr.write(`${at.slice(11, 19)} ${printableMessage(line)}\n`);
+    this.#stream.write(`${at.slice(11, 19)} ${printableMessage(line)}\n`);
   }
 }

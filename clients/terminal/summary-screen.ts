@@ -1,4 +1,4 @@
-/** A short display of an operation: one line for each group of steps, and everything that fails or needs an answer in full. */
+/** A compact progress display: one line per group of steps, with failures and questions in full. */
 import type { StepView } from '../../domain/explain.ts';
 import { isFailing } from '../operations/retries.ts';
 import { duration } from './output.ts';
@@ -7,9 +7,9 @@ import { MARKS } from './progress-tree.ts';
 import { questionLines, unpolledLine } from './screen.ts';
 
 export interface SummaryListener {
-  /** A line to print. */
+  /** Prints a line. */
   say(line: string): void;
-  /** What is in progress, for when nothing has been printed for a while; undefined while a question is open. */
+  /** Sets the status to print after a long silence; undefined while a question is open. */
   status(text: string | undefined): void;
 }
 
@@ -60,7 +60,7 @@ export class SummaryScreen implements Screen {
 /** `network` for `network/vpc`, and `machines/worker-0` for `machines/worker-0/instance`. */
 const groupName = (step: string): string => /^(machines\/)?[^/]+/.exec(step)?.[0] ?? step;
 
-/** If all steps are in one group, its line would say nothing, so each step stands alone. */
+/** If all steps fall into one group, lists them individually instead. */
 function groupsOf(steps: readonly StepView[]): Map<string, StepView[]> {
   const groups = Map.groupBy(steps, ({ step }) => groupName(step));
   return groups.size === 1 ? Map.groupBy(steps, ({ step }) => step) : groups;

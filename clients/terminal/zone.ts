@@ -1,4 +1,4 @@
-/** A zone as people read it: how it is, where it is reached, and last what is wrong or asked. */
+/** Formats a zone for `zone show`: status and addresses first, open operations and problems last. */
 import { duration } from '../../domain/durations.ts';
 import { rulesText } from '../../domain/etcd/retention.ts';
 import { moment } from '../../domain/text/time.ts';
@@ -16,10 +16,9 @@ import { questionLines } from './screen.ts';
 export function zoneText(manifest: ZoneManifest, overview: ZoneOverview): string {
   const { domain, state } = manifest;
   const { health, machines, services, problems = [], unseen } = overview;
-  const how =
-    health === undefined ? '' : `, ${health === 'unknown' ? 'whether it is healthy is unknown' : health}`;
+  const healthSuffix = health === undefined ? '' : `, ${health === 'unknown' ? 'health unknown' : health}`;
   return [
-    `${domain}: ${state}${overview.promoted === true ? ', promoted' : ''}${how}`,
+    `${domain}: ${state}${overview.promoted === true ? ', promoted' : ''}${healthSuffix}`,
     ...factLines(manifest, overview),
     ...unseenLines(unseen),
     ...(machines.length > 0 ? ['', machinesTable(machines)] : []),
@@ -27,11 +26,11 @@ export function zoneText(manifest: ZoneManifest, overview: ZoneOverview): string
     ...(overview.certificates === undefined ? [] : certificateLines(overview.certificates)),
     ...(services.length > 0 ? ['', servicesTable(services)] : []),
     ...operationLines(overview),
-    ...(problems.length > 0 ? ['', 'wrong:', ...problems.map((one) => `  ${printableMessage(one)}`)] : []),
+    ...(problems.length > 0 ? ['', 'problems:', ...problems.map((one) => `  ${printableMessage(one)}`)] : []),
   ].join('\n');
 }
 
-const fact = (name: string, says: string): string => `${name.padEnd(10)} ${printableMessage(says)}`;
+const fact = (name: string, value: string): string => `${name.padEnd(10)} ${printableMessage(value)}`;
 
 function factLines(
   manifest: ZoneManifest,
@@ -44,8 +43,8 @@ function factLines(
   const by = operation === undefined ? '' : ` by ${operation}`;
   return [
     fact('versions', `Kubernetes ${versions.kubernetes}${etcd}, image ${imageId}`),
-    fact('reached at', `${name} (${listed(publicIps)}), TCP ${listed(publicPorts)}`),
-    fact('leaves by', listed(Object.values(leavesBy))),
+    fact('ingress', `${name} (${listed(publicIps)}), TCP ${listed(publicPorts)}`),
+    fact('egress', listed(Object.values(leavesBy))),
     fact('network', `${network} in ${region}, account ${accountId}`),
     fact('created', `${moment(createdAt)} UTC, changed ${moment(updatedAt)} UTC${by}`),
     ...(retention === undefined
@@ -53,7 +52,10 @@ function factLines(
       : [
           fact('backup', last === null ? 'none' : `${last.backup}, ${ago(last.startedAt)}, ${last.state}`),
           fact('proven', proven === null ? 'none' : `${proven.backup}, ${ago(proven.startedAt)}`),
-          fact('kept are', `${rulesText(retention.rules)}, and ${Object.keys(retention.pins).length} pinned`),
+          fact(
+            'retention',
+            `${rulesText(retention.rules)}, and ${Object.keys(retention.pins).length} pinned`,
+          ),
         ]),
     ...(watched === undefined || watched === null
       ? []
@@ -61,10 +63,10 @@ function factLines(
   ];
 }
 
-const listed = (some: readonly (string | number)[]): string => some.join(', ') || 'none';
+const listed = (items: readonly (string | number)[]): string => items.join(', ') || 'none';
 const ago = (iso: string): string => `${duration(Date.now() - Date.parse(iso))} ago`;
 
-/** Who did not answer, a line each. */
+/** One line for each source that could not be read, with the reason. */
 export const unseenLines = (unseen: readonly Unseen[]): string[] =>
   unseen.map(({ what, because }) => fact(what, `unknown: ${because}`));
 
@@ -83,7 +85,7 @@ export const machinesTable = (machines: readonly MachineView[]): string =>
     ]),
   );
 
-/** Machines that are no nodes have nothing to say here. */
+/** Empty for machines that are not Kubernetes nodes. */
 function nodeText({ kubernetes }: MachineView): string {
   if (kubernetes === null) return '';
   const { unready, cordoned } = kubernetes;
@@ -92,22 +94,22 @@ function nodeText({ kubernetes }: MachineView): string {
 
 const servicesTable = (services: ZoneOverview['services']): string =>
   table(
-    ['service', 'instances', 'ready', 'version', 'reached at'],
+    ['service', 'instances', 'ready', 'version', 'URLs'],
     services.map(({ service, instances, ready, count, version, urls }) => [
       service,
       instances,
       `${ready ?? '?'} of ${count}`,
       version,
-      urls.join(' ') || 'not from outside',
+      urls.join(' ') || 'internal only',
     ]),
   );
 
-/** What is at work, and what it asks. */
+/** The zone's open operations and their questions. */
 function operationLines({ operations }: ZoneOverview): string[] {
   if (operations.length === 0) return [];
   const lines = operations.flatMap(({ id, type, state, headline = state, question }) => [
     `  ${id} (${type}): ${printable(headline)}`,
     ...(question === undefined ? [] : questionLines(id, question).map((line) => `    ${line}`)),
   ]);
-  return ['', 'at work:', ...lines];
+  return ['', 'open operations:', ...lines];
 }
