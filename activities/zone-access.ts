@@ -16,7 +16,7 @@ export interface ZoneAccess {
 
 /** What the border needs to take and prove backups. */
 export interface BackupAccess {
-  /** Uses the machine's IAM role: it can read and write the zone's backups but not delete, and read initial resources. */
+  /** Uses the border's IAM role, which can read initial resources, and read and write (but not delete) backups. */
   readonly s3: S3Client;
   readonly scratch: ScratchSettings;
 }

@@ -4,6 +4,7 @@ import { resources, type Kind } from '../../domain/resources/index.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import type { HandlerContext } from './handler-types.ts';
 
+/** Returns the idempotency token of a step, which is the same in every attempt. */
 export const stepToken = (owner: Owner): string =>
   createHash('sha256')
     .update(JSON.stringify([owner.operation, owner.step, owner.incarnation]))
@@ -11,7 +12,7 @@ export const stepToken = (owner: Owner): string =>
 
 export function contextOf(kind: Kind, owner: Owner): HandlerContext {
   const { info, cancellationSignal } = Context.current();
-  // A request is the same for its token in every attempt, tags included, or AWS refuses it.
+  // AWS rejects a reused client token unless the request is identical, so the attempt tag must not change.
   const attempt = resources[kind].identity === 'token' ? 1 : info.attempt;
   return { owner, token: stepToken(owner), tags: ownerTags(owner, attempt), signal: cancellationSignal };
 }

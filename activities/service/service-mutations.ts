@@ -59,8 +59,8 @@ export const serviceMutations = (access: ServicesAccess) => {
 
     /**
      * Finishes a roll: deletes the empty StatefulSets of the `stopped` generations, clears the undo annotations of
-     * generation `stays`, and sets the final disruption budget. If `minAvailable` is omitted, the service is being removed,
-     * and its placement, coordination data, worker port and budget are deleted.
+     * generation `stays`, and sets the final disruption budget. If `minAvailable` is omitted, the service is being
+     * removed, and its placement, coordination data, worker port and budget are deleted.
      */
     'service.settle': asActivity(
       'clean up stopped generations',

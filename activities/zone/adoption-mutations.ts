@@ -37,7 +37,7 @@ export const revivalMutations = (
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
-  /** Starts the zone's watch with the given `selfReplace` settings, replacing any running one. Without them, stops it. */
+  /** Starts or replaces the zone's watch with the `selfReplace` settings, or stops it if they are omitted. */
   'zone.watched': asActivity(
     'start or stop the zone watch',
     async ({ zone, selfReplace, approvedBy }: WatchInput) => {

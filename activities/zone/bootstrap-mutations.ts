@@ -12,7 +12,7 @@ const FOLDER = '/usr/share/zonewright/bootstrap';
 const FILES = ['operators.yaml', 'dns.yaml'];
 
 export const bootstrapMutations = (access: KubernetesAccess) => ({
-  /** Applies the cluster DNS and user RBAC manifests from the border's image. Directors of 0.1.0 did not install them. */
+  /** Applies the cluster DNS and user RBAC manifests from the border's image. Zones created by 0.1.0 lack them. */
   'cluster.bootstrap': asActivity('install cluster DNS', async ({ dnsIp }: { readonly dnsIp: string }) => {
     const api = objectsApi(access, Context.current().cancellationSignal);
     for (const file of FILES)

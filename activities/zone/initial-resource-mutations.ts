@@ -63,7 +63,7 @@ export const storedResourceMutations = (
   s3: S3Client,
   resourceSecrets?: ZoneAccess['resourceSecrets'],
 ) => ({
-  /** Runs one stage of the initial resources, in order. Idempotent. Returns how many objects `resources.ready` awaits. */
+  /** Applies one stage of the initial resources. Idempotent. Returns how many objects `resources.ready` awaits. */
   'resources.apply': asActivity('apply objects', async (ref: StageRef): Promise<{ awaited: number }> => {
     const { action, namespace, objects, awaited } = await readStage(s3, ref);
     const api = objectsApi(access, Context.current().cancellationSignal);
