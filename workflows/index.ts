@@ -1,4 +1,4 @@
-// Everything exported here is a workflow, under the name that people see in the Temporal UI.
+// Every export is a workflow. The exported name is its workflow type in Temporal.
 export { adoptZone as AdoptZone } from './zone/adopt-zone.ts';
 export { applyServices as ApplyServices } from './service/apply-services.ts';
 export { bakeAmi as BakeAmi } from './image/bake-ami.ts';

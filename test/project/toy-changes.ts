@@ -36,7 +36,7 @@ export const greetZone = (raw: unknown): Promise<{ readonly said: string }> =>
   },
   {
     path: 'workflows/index.ts',
-    after: '// Everything exported here is a workflow, under the name that people see in the Temporal UI.\n',
+    after: '// Every export is a workflow. The exported name is its workflow type in Temporal.\n',
     text: "export { greetZone as GreetZone } from './zone/greet-zone.ts';\n",
   },
   {

@@ -62,7 +62,7 @@ test('what only persons may start is refused to a schedule', async () => {
 });
 
 test('an operation whose plan must be approved changes nothing before, also where it forgets to ask', async () => {
-  for (const hasty of [undefined, 'act', 'mustAct', 'waitFor'] as const) {
+  for (const hasty of [undefined, 'mutate', 'mutateNonCancellable', 'waitFor'] as const) {
     const run = await frame.start('ToyHasty', hasty && { hasty });
     const failure = await failureOf(run);
     assert.equal(failure.type, 'Declined');

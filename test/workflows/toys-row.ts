@@ -15,7 +15,7 @@ const toyInput = operationInput.extend({
   /** Looks something up at the end. */
   look: z.boolean().default(false),
   /** Changes something in this way before anybody has approved its plan. */
-  hasty: z.enum(['act', 'mustAct', 'waitFor']).optional(),
+  hasty: z.enum(['mutate', 'mutateNonCancellable', 'waitFor']).optional(),
 });
 export type ToyInput = z.input<typeof toyInput>;
 

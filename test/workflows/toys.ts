@@ -84,9 +84,8 @@ const sharedStep: readonly PlannedStep[] = [
 
 /** Activities of the toys are in no table, so their names are not known to the types. */
 interface ToyOperation {
-  act(name: string, input: unknown, summary: string): Promise<unknown>;
-  look(name: string, input: unknown, summary: string): Promise<unknown>;
-  waitFor(name: string, input: unknown, options: WaitOptions): Promise<unknown>;
+  readonly read: { readonly 'toy.look': (input: unknown, summary: string) => Promise<unknown> };
+  readonly waitFor: { readonly 'toy.settled': (input: unknown, options: WaitOptions) => Promise<unknown> };
 }
 const asToy = (operation: Operation): ToyOperation => operation as unknown as ToyOperation;
 
@@ -98,7 +97,7 @@ export function ToyZone(raw: unknown): Promise<{ machine: string | undefined }> 
     if (input.shared) await applyPlan(operation, sharedStep);
     const refs = await applyPlan(operation, toyPlan);
     if (input.wait) await waitForToy(operation, input.wait);
-    if (input.look) await asToy(operation).look('toy.look', {}, 'looking at the toy');
+    if (input.look) await asToy(operation).read['toy.look']({}, 'looking at the toy');
     return { machine: refs.get('machine')?.id };
   });
 }
@@ -117,8 +116,7 @@ async function approved(operation: Operation): Promise<void> {
 
 async function waitForToy(operation: Operation, wait: NonNullable<ToyInput['wait']>): Promise<void> {
   const { giveUpMs, progressMs } = wait;
-  await asToy(operation).waitFor(
-    'toy.settled',
+  await asToy(operation).waitFor['toy.settled'](
     {},
     { what: 'the toy to settle', giveUpMs, ...(progressMs === undefined ? {} : { progressMs }) },
   );
@@ -185,7 +183,7 @@ export function ToyBake(raw: unknown): Promise<void> {
   return runOperation(toyRow, raw, (operation) =>
     operation.orDecide('bake', async (retries) => {
       await applyPlan(operation, scaffold, { temporary: true, incarnation: retries + 1 });
-      await asToy(operation).look('toy.look', {}, 'reading the result');
+      await asToy(operation).read['toy.look']({}, 'reading the result');
     }),
   );
 }
@@ -210,8 +208,8 @@ export function ToyHasty(raw: unknown): Promise<void> {
   const row = { ...toyRow, approval: true, startedBy: ['person'] as const };
   return runOperation(row, raw, async (operation, { hasty }) => {
     const probe = { zone: 'zone03', name: 'probe' } as never;
-    if (hasty === 'waitFor') await operation.waitFor('pod.answers', probe, { what: 'a pod to answer' });
-    else if (hasty) await operation[hasty]('pod.remove', probe, 'removing a pod');
+    if (hasty === 'waitFor') await operation.waitFor['pod.answers'](probe, { what: 'a pod to answer' });
+    else if (hasty) await operation[hasty]['pod.remove'](probe, 'removing a pod');
     await applyPlan(operation, toyPlan);
   });
 }
@@ -234,7 +232,7 @@ export function ToyBorder(raw: unknown): Promise<void> {
         after: ['node'],
       },
     ]);
-    await asToy(operation).look('toy.look', {}, 'looking at the toy');
+    await asToy(operation).read['toy.look']({}, 'looking at the toy');
   });
 }
 
@@ -246,7 +244,7 @@ export function ToySeries(raw: unknown): Promise<void> {
       const plan = { cidr: '10.0.0.0/24' };
       await applyPlan(operation, [{ ...toy, step: name, kind: 'vpc', plan, summary: `creating ${name}` }]);
       await operation.pastReturn(`${name} has taken over`, () =>
-        asToy(operation).look('toy.look', {}, `settling ${name}`),
+        asToy(operation).read['toy.look']({}, `settling ${name}`),
       );
       const rest = names.slice(at + 1);
       if (rest.length > 0) await goOn(operation, rest);
@@ -258,6 +256,6 @@ export function ToySeries(raw: unknown): Promise<void> {
 export function ToyWaits(raw: unknown): Promise<void> {
   return runOperation(toyRow, raw, async (operation) => {
     for (let thing = 1; thing <= 5; thing++)
-      await asToy(operation).waitFor('toy.settled', {}, { what: `thing ${thing}`, giveUpMs: 60_000 });
+      await asToy(operation).waitFor['toy.settled']({}, { what: `thing ${thing}`, giveUpMs: 60_000 });
   });
 }

@@ -31,8 +31,7 @@ export interface CleanUpResult {
 export const cleanUp = (raw: unknown): Promise<CleanUpResult> =>
   runOperation(operations.CleanUp, raw, async (operation, { remove, limitMs, environment }) => {
     const end = Date.now() + limitMs;
-    const cutOff = await operation.act(
-      'records.complete',
+    const cutOff = await operation.mutate['records.complete'](
       { most: MAX_OPERATIONS, environment },
       'writing the records of terminated operations',
     );
@@ -65,10 +64,10 @@ async function sweepLeftovers(
   const sweep = { scope: { operation: owner }, kinds: OWN_KINDS };
   let removed = 0;
   for (let round = 1; ; round++) {
-    const { left, againAfterMs } = await operation.look('sweep', sweep, `listing the leftovers of ${owner}`);
+    const { left, againAfterMs } = await operation.read.sweep(sweep, `listing the leftovers of ${owner}`);
     const isLast = round > MAX_ROUNDS || Date.now() + againAfterMs > end;
     if (!remove || left.length === 0 || isLast) return { left, removed };
-    const remaining = await operation.act('sweep.remove', sweep, `deleting the leftovers of ${owner}`);
+    const remaining = await operation.mutate['sweep.remove'](sweep, `deleting the leftovers of ${owner}`);
     removed += left.length - remaining.length;
     await sleep(againAfterMs, { summary: 'waiting for in-flight AWS requests' });
   }

@@ -71,8 +71,7 @@ export async function backUp(
   const folder = backupFolder(zone, backup);
   await applyPlan(operation, [claimStep(operation, origin, bucket)]);
   const stream = () =>
-    operation.waitFor(
-      'etcd.snapshot',
+    operation.waitFor['etcd.snapshot'](
       { bucket, folder, backup },
       {
         what: 'etcd to be streamed to the zone store',
@@ -83,7 +82,7 @@ export async function backUp(
       },
     );
   const record = await operation.asStep('snapshot', stream, 'streaming etcd to the zone store');
-  await operation.act('backup.settle', { bucket, folder, record }, 'recording the snapshot metadata');
+  await operation.mutate['backup.settle']({ bucket, folder, record }, 'recording the snapshot metadata');
   return record;
 }
 
@@ -123,8 +122,12 @@ async function applyRetention(
       'retention',
       () =>
         retention === undefined
-          ? operation.mustAct('backup.retain', { bucket, zone }, summary, options)
-          : operation.mustAct('backup.retainAtLeast', { bucket, zone, rules: retention }, summary, options),
+          ? operation.mutateNonCancellable['backup.retain']({ bucket, zone }, summary, options)
+          : operation.mutateNonCancellable['backup.retainAtLeast'](
+              { bucket, zone, rules: retention },
+              summary,
+              options,
+            ),
       summary,
     );
     return { removed };

@@ -102,7 +102,7 @@ async function stepsToRun(
   const steps = planned.map((step) =>
     step.kind === 'snapshot-copy' ? { ...step, plan: { ...step.plan, bumpRevision } } : step,
   );
-  const { state } = await operation.look('instance.look', { instanceId }, `describing ${machine}`);
+  const { state } = await operation.read['instance.look']({ instanceId }, `describing ${machine}`);
   if (state === 'running' || state === 'pending') return steps;
   const halt = haltStep(machine);
   return steps
@@ -127,7 +127,7 @@ async function deleteOldDirector(
   manifest: ReturnType<typeof zoneParts>,
 ): Promise<void> {
   const wanted = { bucket, key: manifestKey(zone), prefixes: [machineFolder(old.machine)] };
-  const parts = await operation.look('manifest.parts', wanted, `reading the resources of ${old.machine}`);
+  const parts = await operation.read['manifest.parts'](wanted, `reading the resources of ${old.machine}`);
   // Resources inside the cluster, such as its etcd membership, disappeared with the old etcd.
   const left = parts.filter(({ kind }) => !(ZONE_KINDS as readonly Kind[]).includes(kind));
   await operation.pastReturn(COMMIT_REASON, async () => {
@@ -184,7 +184,7 @@ async function etcdOutage(operation: Operation, zone: string): Promise<string | 
   const what = 'etcd to respond, so that it can be backed up';
   const then = 'you are asked whether to continue';
   try {
-    await operation.within('etcd.answers', {}, { what, then, giveUpMs: ETCD_TIMEOUT_MS, zone });
+    await operation.waitOrThrow['etcd.answers']({}, { what, then, giveUpMs: ETCD_TIMEOUT_MS, zone });
     return undefined;
   } catch (error) {
     if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
@@ -194,4 +194,4 @@ async function etcdOutage(operation: Operation, zone: string): Promise<string | 
 
 /** Writes a marker key that no restorable backup contains. Its absence later shows that etcd was really replaced. */
 const writeMarker = (operation: Operation, zone: string) =>
-  operation.act('etcd.mark', { mark: operation.id }, 'writing a marker to the current etcd', zone);
+  operation.mutate['etcd.mark']({ mark: operation.id }, 'writing a marker to the current etcd', zone);

@@ -14,7 +14,7 @@ export interface ZoneBackup {
 /** Reads the zone's identity from its manifest. Throws `Conflict` unless the zone is active. */
 export async function activeZone(operation: Operation, bucket: string, zone: string): Promise<BackupOrigin> {
   const name = { bucket, key: manifestKey(zone) };
-  const found = await operation.look('manifest.summary', name, 'reading the manifest');
+  const found = await operation.read['manifest.summary'](name, 'reading the manifest');
   if (found.state === 'active') {
     return { zone, domain: found.domain, zoneCreatedAt: found.createdAt };
   }
@@ -38,14 +38,14 @@ export async function prove(
 ): Promise<ProofRecord> {
   const folder = backupFolder(zone, backup);
   const input = { bucket, folder, backup, operation: operation.id };
-  const proof = await operation.waitFor('etcd.prove', input, {
+  const proof = await operation.waitFor['etcd.prove'](input, {
     what: 'the backup to be restored into a scratch etcd and compared',
     giveUpMs: limitMs,
     attemptMs: limitMs,
     progressMs: Math.min(limitMs / 2, 15 * MINUTE),
     zone,
   });
-  await operation.act('backup.proven', { bucket, folder, proof }, 'recording the result of the proof');
+  await operation.mutate['backup.proven']({ bucket, folder, proof }, 'recording the result of the proof');
   // A border of 0.1.0 says "proven" even if it could not compare everything.
   if (proof.verdict === 'proven' && proof.checks.some(({ outcome }) => outcome === 'not compared'))
     return { ...proof, verdict: 'partly proven' };

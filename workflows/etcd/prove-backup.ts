@@ -12,7 +12,7 @@ import { runOperation } from '../runtime/run-operation.ts';
 
 export const proveBackup = (raw: unknown): Promise<ProofRecord> =>
   runOperation(operations.ProveBackup, raw, async (operation, { zone, bucket, backup, limitMs }) => {
-    const found = await operation.look('backup.describe', { bucket, zone, backup }, 'describing the backup');
+    const found = await operation.read['backup.describe']({ bucket, zone, backup }, 'describing the backup');
     if (found.snapshot === undefined) {
       throw ApplicationFailure.nonRetryable(
         `Cannot prove backup "${backup}": it is ${found.state}, expected one with a snapshot`,

@@ -24,7 +24,7 @@ export async function restoredDiscovery(
   { zone, bucket }: { readonly zone: string; readonly bucket: string },
 ): Promise<RestoredDiscovery> {
   const name = { bucket, key: manifestKey(zone) };
-  const { machines } = await operation.look('manifest.about', name, 'reading the manifest');
+  const { machines } = await operation.read['manifest.about'](name, 'reading the manifest');
   const steps = machines.map(discoveryStep);
   const parts = await partsOfSteps(
     operation,
@@ -32,7 +32,7 @@ export async function restoredDiscovery(
     steps,
     'reading the members of service discovery',
   );
-  const services = await operation.look('services.names', { bucket, zone }, 'listing the services');
+  const services = await operation.read['services.names']({ bucket, zone }, 'listing the services');
   const recorded = await recordedOf(operation, { bucket, zone }, services);
   const members = parts.map(({ plan }) => discoveryMember.plan.parse(plan));
   return {
@@ -59,12 +59,12 @@ async function resumeRouting(
 ) {
   const waitForServices = async (what: string, routed: boolean) => {
     if (services.length > 0)
-      await operation.waitFor('services.projected', { services, routed }, { what, zone });
+      await operation.waitFor['services.projected']({ services, routed }, { what, zone });
   };
   await waitForServices('all running instances to register again', false);
   await grantAccess(operation, zone, 'routers', routers);
   if (routers.length > 0)
-    await operation.waitFor('discovery.loaded', { revision: 0 }, { what: 'routers to respond', zone });
+    await operation.waitFor['discovery.loaded']({ revision: 0 }, { what: 'routers to respond', zone });
   await waitForServices('every router to load the registered instances', true);
 }
 

@@ -29,26 +29,24 @@ export async function zoneWorks(
     servers: [machine.privateIp],
     ...(mark === undefined ? {} : { mark }),
   };
-  const found = await operation.waitFor('etcd.restored', restored, {
+  const found = await operation.waitFor['etcd.restored'](restored, {
     what: 'the restored etcd to contain the expected data',
     zone,
   });
-  await operation.waitFor(
-    'etcd.health',
+  await operation.waitFor['etcd.health'](
     { members: 1 },
     { what: 'the restored etcd to pass a write and read check', zone },
   );
   await seed();
-  await operation.waitFor('apiserver.ready', {}, { what: 'the API server to be ready', zone });
-  await operation.waitFor(
-    'components.ready',
+  await operation.waitFor['apiserver.ready']({}, { what: 'the API server to be ready', zone });
+  await operation.waitFor['components.ready'](
     { instanceId },
     { what: 'controller-manager and scheduler', zone },
   );
   await reconcileWorkers(operation, { zone, bucket });
   const probe = { name: `restore-${hash.slice(0, 8)}` };
-  await operation.waitFor('pod.answers', probe, { what: 'a pod to answer', zone });
-  await operation.act('pod.remove', probe, 'deleting the test pod', zone);
+  await operation.waitFor['pod.answers'](probe, { what: 'a pod to answer', zone });
+  await operation.mutate['pod.remove'](probe, 'deleting the test pod', zone);
   return found;
 }
 
@@ -70,11 +68,10 @@ interface Worker {
 async function reconcileWorkers(operation: Operation, place: Place): Promise<void> {
   const { zone } = place;
   const workers = await workersOf(operation, place);
-  const known = await operation.look('nodes.list', {}, 'listing the nodes in the restored etcd', zone);
+  const known = await operation.read['nodes.list']({}, 'listing the nodes in the restored etcd', zone);
   const own = idsOf(workers);
   const others = known.filter((id) => /^i-[0-9a-f]+$/.test(id) && !own.includes(id));
-  const { gone, stopped } = await operation.look(
-    'instances.off',
+  const { gone, stopped } = await operation.read['instances.off'](
     { instanceIds: [...own, ...others] },
     'checking which instances are stopped or terminated',
   );
@@ -99,7 +96,7 @@ const idsOf = (workers: readonly Worker[]): string[] => workers.map(({ instanceI
 
 async function workersOf(operation: Operation, place: Place): Promise<Worker[]> {
   const name = { bucket: place.bucket, key: manifestKey(place.zone) };
-  const found = await operation.look('manifest.workers', name, 'listing the worker nodes');
+  const found = await operation.read['manifest.workers'](name, 'listing the worker nodes');
   return Object.entries(found).map(([machine, instanceId]) => ({ machine, instanceId }));
 }
 
@@ -111,15 +108,13 @@ async function register(
 ): Promise<void> {
   const instanceIds = idsOf(unknown).filter((id) => !isHost(id));
   if (instanceIds.length > 0)
-    await operation.act(
-      'instances.reboot',
+    await operation.mutate['instances.reboot'](
       { instanceIds },
       'rebooting the workers that joined since the backup, so that they register',
     );
   const hosts = unknown.filter(({ instanceId }) => isHost(instanceId)).map(({ machine }) => machine);
   const what = `all nodes to be ready${hosts.length === 0 ? '' : `: restart the kubelet of ${hosts.join(', ')}`}`;
-  await operation.waitFor(
-    'nodes.ready',
+  await operation.waitFor['nodes.ready'](
     { instanceIds: idsOf(all) },
     { what, zone, summary: 'waiting for all nodes' },
   );

@@ -26,7 +26,7 @@ const BOOT_TEST_GIVE_UP_MS = 60 * MINUTE;
 export const bakeAmi = (raw: unknown): Promise<BakeResult> =>
   runOperation(operations.BakeAmi, raw, async (operation, input) => {
     const id = bakeId(input.content);
-    const found = await operation.look('image.find', { digest: id }, 'looking for a verified image');
+    const found = await operation.read['image.find']({ digest: id }, 'looking for a verified image');
     if (found) return { imageId: found.id, bakeId: id, adopted: true };
     const plan = await planned(operation, 'BakeAmi', input);
     const surroundings = await applyPlan(operation, plan.surroundings, { temporary: true });
@@ -96,10 +96,9 @@ async function waitForResult(
 ): Promise<void> {
   const { instanceId, what, giveUpMs, resultKey } = expected;
   const progressMs = giveUpMs / 4;
-  await operation.waitFor('instance.state', { instanceId, until: 'stopped' }, { what, giveUpMs, progressMs });
+  await operation.waitFor['instance.state']({ instanceId, until: 'stopped' }, { what, giveUpMs, progressMs });
   const consoleKey = `${bakePrefix(bakeId(content))}console/${instanceId}.txt`;
-  await operation.act(
-    'bake.result',
+  await operation.mutate['bake.result'](
     { bucket, key: resultKey, instanceId, consoleKey },
     `reading the result of ${instanceId}`,
   );

@@ -12,7 +12,6 @@ import {
   condition,
   continueAsNew,
   log,
-  scheduleActivity,
   setCurrentDetails,
   setHandler,
   setWorkflowOptions,
@@ -31,6 +30,7 @@ import { askSignal, releaseSignal, standingQuery } from '../runtime/messages.ts'
 import { LOOK, wait } from '../runtime/retries.ts';
 import { isLong } from '../runtime/continue-as-new.ts';
 import { Line, lineSchema } from './queue.ts';
+import { scheduleUnfenced } from '../runtime/activities.ts';
 
 const keeperInput = z.object({
   zone: z.string().min(1),
@@ -127,7 +127,7 @@ class LockManager {
     this.#due = false;
     const settle = this.#settleInput();
     try {
-      const settled = await scheduleActivity<Settled>('keeper.settle', [settle], {
+      const settled = await scheduleUnfenced['keeper.settle'](settle, {
         ...LOOK,
         taskQueue: QUEUES.keeper,
         summary: `assigning the lock (${settle.requests.length} queued, ${settle.ending.length} releasing)`,
@@ -173,7 +173,7 @@ class LockManager {
     this.#watching = true;
     const what = { taskQueue: QUEUES.keeper, summary: 'checking that the lock holders are still running' };
     try {
-      await scheduleActivity('keeper.watch', [{ zone: this.#input.zone }], { ...wait(MONTH_MS), ...what });
+      await scheduleUnfenced['keeper.watch']({ zone: this.#input.zone }, { ...wait(MONTH_MS), ...what });
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
       await sleep(RETRY_MS, { summary: 'retry delay: cannot check the lock holders' });

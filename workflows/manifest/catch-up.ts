@@ -27,7 +27,7 @@ export async function catchUp<K extends InEtcd>(
   const owner = { environment, zone, operation: operation.id, step, incarnation: 1, name: zone };
   const all = async () => {
     for (const batch of batchesOf(plans, BATCH_SIZES[kind]))
-      await operation.act(`restored.${verb}`, { kind, owner, plans: batch }, summary, zone);
+      await operation.mutate[`restored.${verb}`]({ kind, owner, plans: batch }, summary, zone);
   };
   await operation.asStep(step, all, summary);
 }

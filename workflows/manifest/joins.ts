@@ -51,8 +51,7 @@ export async function joinBy<T>(
 
 /** Checked before launching a machine, because its join could not be confirmed without the API server. */
 export const zoneAnswers = (operation: Operation, zone: string) =>
-  operation.waitFor(
-    'apiserver.ready',
+  operation.waitFor['apiserver.ready'](
     {},
     {
       what: 'the API server to be ready',
@@ -72,17 +71,18 @@ export async function podAnswers(
   const instanceId = mustRef(refs, instanceStep(machine.name));
   if (machine.role !== 'worker' || zone === undefined) return undefined;
   const node = nodeName({ instanceId, role: machine.role });
-  await operation.waitFor('node.ready', { node, instanceId }, { what: `node ${node} to be ready`, zone });
+  await operation.waitFor['node.ready']({ node, instanceId }, { what: `node ${node} to be ready`, zone });
   const probe = { name: `join-${machine.name}-${hash.slice(0, 8)}` };
   operation.afterFailure(async ({ kept }) => {
     if (!kept)
-      await operation.mustAct('pod.remove', probe, 'deleting the test pod after a failure', { zone });
+      await operation.mutateNonCancellable['pod.remove'](probe, 'deleting the test pod after a failure', {
+        zone,
+      });
   });
-  const answered = await operation.waitFor(
-    'pod.answers',
+  const answered = await operation.waitFor['pod.answers'](
     { ...probe, node },
     { what: `a pod on ${machine.name} to answer`, zone },
   );
-  await operation.act('pod.remove', probe, 'deleting the test pod', zone);
+  await operation.mutate['pod.remove'](probe, 'deleting the test pod', zone);
   return answered;
 }

@@ -56,7 +56,7 @@ export function manifestWriter(
     ...ledger,
     open: async () => {
       if (madeBefore(operation).size === 0)
-        await operation.act('manifest.open', { ...change(), spec, facts }, 'creating the manifest');
+        await operation.mutate['manifest.open']({ ...change(), spec, facts }, 'creating the manifest');
       operation.afterFailure(recordFailure);
     },
     close: async (state) => {
@@ -93,13 +93,13 @@ export function zoneParts(
     ...ledger,
     hold: async () => {
       const held = { ...change(), state: 'active' } as const;
-      await operation.act('manifest.hold', held, 'claiming the manifest');
+      await operation.mutate['manifest.hold'](held, 'claiming the manifest');
       operation.afterFailure(recordFailure);
     },
     specify: (spec, imageId) =>
-      operation.act('manifest.specify', { ...change(), spec, imageId }, 'recording the new zone spec'),
+      operation.mutate['manifest.specify']({ ...change(), spec, imageId }, 'recording the new zone spec'),
     migrate: (migrated) =>
-      operation.act('manifest.migrate', { ...change(), ...migrated }, 'recording the migration'),
+      operation.mutate['manifest.migrate']({ ...change(), ...migrated }, 'recording the migration'),
     forget: async (gone) => {
       await flush();
       await forget(gone);
@@ -145,7 +145,7 @@ function openLedger(
     const summary = `writing the manifest (${state ?? `${made.length} more`})`;
     try {
       // Created resources must be recorded even if the operation is paused or aborted.
-      await operation.mustAct('manifest.note', note, summary);
+      await operation.mutateNonCancellable['manifest.note'](note, summary);
     } catch (error) {
       pending = [...made, ...pending];
       throw error;
@@ -180,7 +180,7 @@ function openLedger(
           ? `writing the manifest (${gone.length} removed)`
           : `closing the manifest (${state})`;
       const input = { ...change(), steps: gone, ...(state ? { state } : {}) };
-      await operation.mustAct('manifest.forget', input, summary);
+      await operation.mutateNonCancellable['manifest.forget'](input, summary);
       for (const step of gone) noted.delete(step);
     },
   };
@@ -200,7 +200,7 @@ export async function amendPart(
   const amend = async () => {
     manifest.note(amendment);
     await manifest.written();
-    const ref = await operation.act('part.amend', amendment, summary);
+    const ref = await operation.mutate['part.amend'](amendment, summary);
     await operation.orDecide(step, () => untilReady(operation, kind, { owner, plan }, ref));
     manifest.note({ step, kind, owner, plan, ref });
     await manifest.written();

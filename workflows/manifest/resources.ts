@@ -28,7 +28,7 @@ export async function partsOfSteps(
   const parts: ManifestEntry[] = [];
   // Sequential, because each activity loads the whole manifest, which can be megabytes.
   for (const batch of batchesOf(steps, BATCH))
-    parts.push(...(await operation.look('manifest.parts', { ...name, steps: batch }, summary)));
+    parts.push(...(await operation.read['manifest.parts']({ ...name, steps: batch }, summary)));
   return parts;
 }
 
@@ -41,5 +41,8 @@ export async function purgeEvidence(
   const certificates = parts.find(({ kind }) => kind === 'machine-certificates')?.ref?.id;
   if (certificates === undefined) return;
   const prefixes = [certificates.slice(0, certificates.lastIndexOf('/') + 1)];
-  await operation.act('store.purge', { zone, prefixes }, "deleting the machine's files from the zone store");
+  await operation.mutate['store.purge'](
+    { zone, prefixes },
+    "deleting the machine's files from the zone store",
+  );
 }

@@ -27,5 +27,5 @@ export const recordedOf = (
 ): Promise<Readonly<Record<string, RecordedService>>> =>
   inBatches(names, async (services) => {
     const summary = `reading the record of ${services.join(', ')} in ${zone}`.slice(0, 200);
-    return (await operation.look('services.ground', { bucket, zone, services }, summary)).recorded;
+    return (await operation.read['services.ground']({ bucket, zone, services }, summary)).recorded;
   });

@@ -37,7 +37,7 @@ export async function routerAnswers(
 ): Promise<void> {
   const what = `the router of ${machine} to answer`;
   await operation.orDecide(what, async () => {
-    const { silent } = await operation.within('discovery.loaded', { revision: 0 }, { what, zone });
+    const { silent } = await operation.waitOrThrow['discovery.loaded']({ revision: 0 }, { what, zone });
     const type: FailureType = 'GateFailed';
     if (silent.includes(instanceId))
       throw ApplicationFailure.nonRetryable(`Cannot use ${machine}: its router is not responding`, type);

@@ -3,7 +3,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { JoinPlan } from '../../domain/zone/operations/join.ts';
 import type { RemovePlan } from '../../domain/zone/operations/remove.ts';
-import { scheduleLook } from '../runtime/activities.ts';
+import { scheduleRead } from '../runtime/activities.ts';
 import { gaveUpAfter } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { LOOK } from '../runtime/retries.ts';
@@ -15,8 +15,7 @@ const membersOf = ({ steps }: JoinPlan) =>
 /** Checked before a director is created: all etcd members are healthy, and none is still joining. */
 export async function etcdAdmits(operation: Operation, plan: JoinPlan): Promise<void> {
   for (const { cluster, name, peerUrl } of membersOf(plan)) {
-    await operation.look(
-      'etcd.admits',
+    await operation.read['etcd.admits'](
       { cluster, name, peerUrl },
       `checking that etcd "${cluster}" can accept another member`,
       operation.input.zone,
@@ -36,12 +35,11 @@ export async function directorAnswers(
 ): Promise<void> {
   const { zone = '' } = operation.input;
   const { name, privateIp } = plan.machine;
-  await operation.waitFor(
-    'apiserver.ready',
+  await operation.waitFor['apiserver.ready'](
     { address: privateIp },
     { what: `the API server of ${name} to be ready`, zone },
   );
-  await operation.waitFor('etcd.health', { members }, { what: 'etcd to pass a write and read check', zone });
+  await operation.waitFor['etcd.health']({ members }, { what: 'etcd to pass a write and read check', zone });
 }
 
 const membersAfter = (plan: JoinPlan): number => {
@@ -67,7 +65,7 @@ export async function refuseBelowQuorum(
     await operation.gate();
     const summary = `checking that etcd "${member.cluster}" keeps its quorum without ${machine}`;
     const timeout = force ? { scheduleToCloseTimeout: FORCED_TIMEOUT_MS } : {};
-    const check = () => scheduleLook('etcd.releases', member, { ...LOOK, ...timeout, summary }, zone);
+    const check = () => scheduleRead['etcd.releases'](member, { ...LOOK, ...timeout, summary }, zone);
     if (!force) await operation.orDecide(summary, check, 'GateFailed');
     else if (!(await orTerminate(operation, machine, () => check().catch(throwGaveUp), 'GateFailed')))
       return false;
@@ -87,7 +85,7 @@ export async function refuseUnlessSpared(
   for (const member of members) {
     await operation.gate();
     const summary = `checking that etcd "${member.cluster}" tolerates a temporary outage of ${machine}`;
-    const check = () => scheduleLook('etcd.spares', member, { ...LOOK, summary }, zone);
+    const check = () => scheduleRead['etcd.spares'](member, { ...LOOK, summary }, zone);
     await operation.orDecide(summary, check, 'GateFailed');
   }
 }
@@ -102,6 +100,6 @@ export async function leaveEtcd(
 ): Promise<void> {
   for (const member of members.toReversed()) {
     const summary = `removing ${machine} from etcd "${member.cluster}"`;
-    await operation.act('etcd.remove', member, summary, zone);
+    await operation.mutate['etcd.remove'](member, summary, zone);
   }
 }

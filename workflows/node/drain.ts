@@ -40,7 +40,11 @@ export async function drainNode(
   for (let round = 1; ;) {
     const end = await drainUntil(operation, plan, { order, until, known });
     if (end !== 'late') return end;
-    const left = await operation.act('node.drain', order, `checking the remaining pods on ${machine}`, zone);
+    const left = await operation.mutate['node.drain'](
+      order,
+      `checking the remaining pods on ${machine}`,
+      zone,
+    );
     if (left.state !== 'left') return 'empty';
     known = left;
     if (left.blocked.length === 0) {
@@ -99,7 +103,7 @@ async function drainUntil(
     const status = await orLate(
       operation.orDecide(
         `draining ${machine}`,
-        () => operation.within('node.drain', drain, waiting),
+        () => operation.waitOrThrow['node.drain'](drain, waiting),
         'GaveUp',
       ),
     );

@@ -38,7 +38,7 @@ export const labelNode = (raw: unknown): Promise<LabelNodeResult> =>
 export async function relabel(operation: Operation, manifest: Ledger, plan: LabelPlan): Promise<void> {
   const { zone, machine, node, instanceId, labels } = plan;
   const wanted = { node, instanceId, keys: Object.keys(labels) };
-  const before = await operation.look('node.labels', wanted, `reading the labels of ${machine}`, zone);
+  const before = await operation.read['node.labels'](wanted, `reading the labels of ${machine}`, zone);
   await applyPlan(operation, [labelStep(plan, before)]);
   await operation.pastReturn(`${machine} is relabelled`, async () => {
     manifest.note(plan.admission);

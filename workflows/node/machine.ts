@@ -8,7 +8,7 @@ type Machine = Pick<RemovePlan, 'instanceId' | 'machine'>;
 
 const stateOf = async (operation: Operation, { instanceId, machine }: Machine): Promise<string> => {
   const summary = `reading the instance state of ${machine}`;
-  return (await operation.look('instance.look', { instanceId }, summary)).state;
+  return (await operation.read['instance.look']({ instanceId }, summary)).state;
 };
 
 /**
@@ -37,8 +37,7 @@ export async function takeFromDead(operation: Operation, plan: RemovePlan): Prom
     then: 'you are asked to wait, terminate the machine anyway, or abort',
   };
   const hasStopped = await orTerminate(operation, machine, () =>
-    operation.within(
-      'instance.state',
+    operation.waitOrThrow['instance.state'](
       { instanceId, until: 'stopped' },
       { ...timeouts, what: `machine ${machine} to stop` },
     ),
@@ -47,6 +46,6 @@ export async function takeFromDead(operation: Operation, plan: RemovePlan): Prom
   await applyPlan(operation, drainSteps(plan).off);
   const what = `Kubernetes to delete the pods of ${machine}`;
   return orTerminate(operation, machine, () =>
-    operation.within('node.empty', { node, instanceId }, { ...timeouts, what, zone }),
+    operation.waitOrThrow['node.empty']({ node, instanceId }, { ...timeouts, what, zone }),
   );
 }

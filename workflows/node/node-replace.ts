@@ -70,14 +70,12 @@ async function isStillUnresponsive(
   operation: Operation,
   { zone, bucket, instanceId }: InputOf<'NodeReplace'>,
 ): Promise<boolean> {
-  const seen = await operation.look(
-    'machines.watch',
+  const seen = await operation.read['machines.watch'](
     { bucket, zone, known: [], limitMs: 0 },
     'reading the instance states from EC2',
   );
   const { directors = [] } = seen;
-  const health = await operation.look(
-    'cluster.watch',
+  const health = await operation.read['cluster.watch'](
     { directors, limitMs: 0 },
     'checking the zone from a border',
     zone,
@@ -91,9 +89,9 @@ async function stopMachine(
   { instanceId, machine }: ReplacePlan['remove'],
 ): Promise<void> {
   await operation.pastReturn(`${machine} is stopped`, () =>
-    operation.act('instance.switch-off', { instanceId }, `stopping ${machine}`),
+    operation.mutate['instance.switch-off']({ instanceId }, `stopping ${machine}`),
   );
-  await operation.waitFor('instance.state', { instanceId, until: 'stopped' }, { what: `${machine} to stop` });
+  await operation.waitFor['instance.state']({ instanceId, until: 'stopped' }, { what: `${machine} to stop` });
 }
 
 /** @throws {ApplicationFailure} `Declined` if the machine may only be replaced while it is down, and it is running */

@@ -9,7 +9,7 @@ import { blockedText } from '../../domain/zone/kubernetes/drain.ts';
 import { ofMachine } from '../../domain/zone/layout/machine-names.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/manifest.ts';
 import { drainSteps, NO_RETURN, type RemovePlan } from '../../domain/zone/operations/remove.ts';
-import { scheduleLook } from '../runtime/activities.ts';
+import { scheduleRead } from '../runtime/activities.ts';
 import { gaveUpAfter } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { declined } from '../runtime/questions.ts';
@@ -54,7 +54,7 @@ export async function lookAtMachine(
   plan: RemovePlan,
 ): Promise<FoundMachine> {
   const wanted = { bucket, key: manifestKey(zone), ...ofMachine(plan.machine) };
-  const parts = await operation.look('manifest.parts', wanted, `reading the resources of ${plan.machine}`);
+  const parts = await operation.read['manifest.parts'](wanted, `reading the resources of ${plan.machine}`);
   const alive = await isAlive(operation, plan);
   return { parts, alive, seen: await describeNode(operation, plan) };
 }
@@ -81,8 +81,7 @@ export async function removeMachine(
     await operation.orDecide(`removing ${plan.machine}`, () => unmake(operation, plan, own));
     await manifest.forget(parts.map(({ step }) => step));
     if (plan.role === 'worker')
-      await operation.act(
-        'services.moved',
+      await operation.mutate['services.moved'](
         { bucket: input.bucket, zone: input.zone, at: new Date().toISOString() },
         `recording where the services of ${plan.machine} now run`,
       );
@@ -109,7 +108,7 @@ async function describeNode(operation: Operation, plan: RemovePlan): Promise<Nod
   let seen: NodeSeen | undefined;
   await orTerminate(operation, machine, async () => {
     try {
-      seen = await scheduleLook('node.look', { node, instanceId }, { ...LOOK, summary }, zone);
+      seen = await scheduleRead['node.look']({ node, instanceId }, { ...LOOK, summary }, zone);
     } catch (error) {
       throw gaveUpAfter(5 * MINUTE, `the Temporal worker of ${zone} to list the pods on ${machine}`, error);
     }
@@ -182,7 +181,7 @@ async function countInstances(
 ): Promise<Strength> {
   if (services.length === 0) return {};
   const summary = `counting the instances of the services on ${machine}`;
-  const found = await operation.look('services.look', { services }, summary, zone);
+  const found = await operation.read['services.look']({ services }, summary, zone);
   return Object.fromEntries(
     Object.entries(found).map(([service, { generations }]) => [
       service,
@@ -192,8 +191,7 @@ async function countInstances(
 }
 
 const waitForCapacity = (operation: Operation, { zone }: Place, counts: Strength, giveUpMs: number) =>
-  operation.within(
-    'services.routed',
+  operation.waitOrThrow['services.routed'](
     { strength: counts },
     {
       what: `${Object.keys(counts).join(', ')} to be back at full capacity`,

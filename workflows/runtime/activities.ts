@@ -1,15 +1,21 @@
+/**
+ * Typed activity proxies, like Temporal's `proxyActivities` but with options for each call. Each type maps directly over
+ * the keys of the implementations, so that "go to definition" on an activity's name leads to its code.
+ *
+ * These proxies ignore pauses, approvals and the failure policy. Workflows normally use those of `Operation`.
+ */
 import { scheduleActivity, type ActivityOptions } from '@temporalio/workflow';
-import type { Leased } from '../../activities/runtime/wrappers.ts';
 import type { MutationActivities, QueryActivities } from '../../activities/index.ts';
+import type { admissionMutations } from '../../activities/lock/admission-mutations.ts';
+import type { keeperMutations } from '../../activities/lock/lock-mutations.ts';
+import type { accessMutations } from '../../activities/pki/access-mutations.ts';
+import type { Leased } from '../../activities/runtime/wrappers.ts';
 import type { Lease } from '../../domain/lock/fence.ts';
 import { QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { onQueue } from './queues.ts';
 
-export type LookName = keyof QueryActivities & string;
-export type ActName = keyof MutationActivities & string;
-
-/** Acts that are waited for: each attempt does what is missing, and looks. */
-const ACTING_WAITS = [
+/** Mutations that can be waited for: each attempt does whatever is still missing, then checks the result. */
+const MUTATING_WAITS = [
   'cluster.released',
   'etcd.health',
   'etcd.prove',
@@ -19,60 +25,77 @@ const ACTING_WAITS = [
   'pod.answers',
   'service.grow',
   'zone.wiped',
-] as const satisfies readonly ActName[];
-/** What can be waited for. */
-export type WaitName = LookName | (typeof ACTING_WAITS)[number];
+] as const satisfies readonly (keyof MutationActivities)[];
 
-type Activity<I, R> = (input: I) => Promise<R>;
-export type LookInput<N extends LookName> = QueryActivities[N] extends Activity<infer I, unknown> ? I : never;
-export type LookResult<N extends LookName> = QueryActivities[N] extends Activity<never, infer R> ? R : never;
-/** What an act is told; the lease is added by the operation. */
-export type ActInput<N extends ActName> =
-  MutationActivities[N] extends Activity<infer I, unknown> ? I : never;
-export type ActResult<N extends ActName> = MutationActivities[N] extends Activity<never, infer R> ? R : never;
-export type WaitInput<N extends WaitName> = N extends LookName
-  ? LookInput<N>
-  : N extends ActName
-    ? ActInput<N>
-    : never;
-export type WaitResult<N extends WaitName> = N extends LookName
-  ? LookResult<N>
-  : N extends ActName
-    ? ActResult<N>
-    : never;
+type WaitActivities = QueryActivities & Pick<MutationActivities, (typeof MUTATING_WAITS)[number]>;
 
-const leased = (input: unknown, lease: Lease) => ({ ...(input as object), lease });
-const queue = (zone: string | undefined) => (zone === undefined ? QUEUES.aws : zoneQueue(zone));
+/** Activities that run without a lease: those that manage the zone lock itself, and access grants. */
+type UnfencedActivities = ReturnType<typeof admissionMutations> &
+  ReturnType<typeof keeperMutations> &
+  ReturnType<typeof accessMutations>;
 
-/** Schedules a look, whatever state the operation is in. */
-export const scheduleLook = <N extends LookName>(
-  name: N,
-  input: LookInput<N>,
-  options: ActivityOptions,
-  zone?: string,
-): Promise<LookResult<N>> => scheduleActivity<LookResult<N>>(name, [input], onQueue(queue(zone), options));
+type InputOf<Activity> = Activity extends (input: infer I) => unknown ? I : never;
+type ResultOf<Activity> = Activity extends (input: never) => Promise<infer R> ? R : never;
 
-/** Schedules an act under an operation's lease, whatever state the operation is in. */
-export const scheduleAct = <N extends ActName>(
-  name: N,
-  input: ActInput<N>,
-  { lease }: Leased,
-  options: ActivityOptions,
-  zone?: string,
-): Promise<ActResult<N>> =>
-  scheduleActivity<ActResult<N>>(name, [leased(input, lease)], onQueue(queue(zone), options));
-
-/** True for what changes something while it is waited for. */
-export const actsMeanwhile = (name: WaitName): boolean => (ACTING_WAITS as readonly string[]).includes(name);
-
-/** Schedules what is waited for, with the lease where it acts. */
-export const scheduleWait = <N extends WaitName>(
-  name: N,
-  input: WaitInput<N>,
-  { lease }: Leased,
-  options: ActivityOptions,
-  zone?: string,
-): Promise<WaitResult<N>> => {
-  const args = [actsMeanwhile(name) ? leased(input, lease) : input];
-  return scheduleActivity<WaitResult<N>>(name, args, onQueue(queue(zone), options));
+/** One function for each activity, taking the activity's input and then `Args`. Remapping keys would break navigation. */
+type Calls<Activities, Args extends unknown[]> = {
+  readonly [N in keyof Activities]: (
+    input: InputOf<Activities[N]>,
+    ...args: Args
+  ) => Promise<ResultOf<Activities[N]>>;
 };
+
+export type ReadCalls<Args extends unknown[]> = Calls<QueryActivities, Args>;
+export type MutationCalls<Args extends unknown[]> = Calls<MutationActivities, Args>;
+export type WaitCalls<Args extends unknown[]> = Calls<WaitActivities, Args>;
+
+export type ReadResult<N extends keyof QueryActivities> = ResultOf<QueryActivities[N]>;
+/** A mutation's input without the lease, which the runtime adds. */
+export type MutationInput<N extends keyof MutationActivities> = InputOf<MutationActivities[N]>;
+
+/** Makes `proxy[name](input, ...args)` call `call(name, input, ...args)`. It adds no promise, so replays are unaffected. */
+export function activityProxy<Activities, Args extends unknown[]>(
+  call: (name: string, input: unknown, ...args: Args) => Promise<unknown>,
+): Calls<Activities, Args> {
+  return new Proxy({} as Calls<Activities, Args>, {
+    get: (_target, name) =>
+      typeof name === 'string' ? (input: unknown, ...args: Args) => call(name, input, ...args) : undefined,
+  });
+}
+
+const withLease = (input: unknown, lease: Lease) => ({ ...(input as object), lease });
+
+/** Schedules an activity on the task queue of `zone` (default: the `aws` queue). */
+export function scheduleByName(
+  name: string,
+  input: unknown,
+  options: ActivityOptions,
+  zone?: string,
+): Promise<unknown> {
+  return scheduleActivity(name, [input], onQueue(zone === undefined ? QUEUES.aws : zoneQueue(zone), options));
+}
+
+/** Like `scheduleByName`, and adds the operation's lease to the input. */
+export function scheduleWithLease(
+  name: string,
+  input: unknown,
+  { lease }: Leased,
+  options: ActivityOptions,
+  zone?: string,
+): Promise<unknown> {
+  return scheduleByName(name, withLease(input, lease), options, zone);
+}
+
+export const isMutatingWait = (name: string): boolean => (MUTATING_WAITS as readonly string[]).includes(name);
+
+/** Schedules a read-only activity. */
+export const scheduleRead: ReadCalls<[options: ActivityOptions, zone?: string]> =
+  activityProxy(scheduleByName);
+
+/** Schedules a mutation under an operation's lease. */
+export const scheduleMutation: MutationCalls<[operation: Leased, options: ActivityOptions, zone?: string]> =
+  activityProxy(scheduleWithLease);
+
+/** Schedules an activity that needs no lease, on the task queue that `options` names. */
+export const scheduleUnfenced: Calls<UnfencedActivities, [options: ActivityOptions & { taskQueue: string }]> =
+  activityProxy((name, input, options) => scheduleActivity(name, [input], options));

@@ -1,10 +1,10 @@
+/** An operation's side of the zone lock: requesting it from the lock manager, waiting in the queue, and releasing it. */
 import {
   ApplicationFailure,
   CancellationScope,
   condition,
   isCancellation,
   log,
-  scheduleActivity,
   setHandler,
   TemporalFailure,
   workflowInfo,
@@ -17,48 +17,49 @@ import { QUEUES } from '../../domain/queues.ts';
 import { answerSignal } from './messages.ts';
 import type { Operation } from './operation.ts';
 import { wait, WRITE } from './retries.ts';
+import { scheduleUnfenced } from './activities.ts';
 
 const MONTH_MS = 30 * 24 * 3_600_000;
 
 export interface Admission {
-  /** The lease, once it was given. */
+  /** The fencing token, once the lock is granted. */
   readonly fence: Fence | undefined;
-  /** Returns when the operation may work on its zone; at once when it conflicts with none. */
+  /** Returns when the lock is granted, or at once if the operation needs none. */
   admit(): Promise<void>;
-  /** The lease that an earlier run of the operation has; none where it needs none. */
+  /** Takes over the lock from the operation's previous run, if that held one. */
   recall(fence: Fence | undefined): void;
-  /** Says that the operation is about to end: the next one comes in when it has. */
+  /** Tells the lock manager that the operation is about to close. The next one is admitted once it has. */
   release(): Promise<void>;
 }
 
-type End =
+type FinalAnswer =
   | Extract<Answer, { readonly kind: 'granted' | 'refused' }>
   | { readonly kind: 'failed'; readonly error: unknown };
 
 /**
- * What stands between an operation and its zone: the lease that its keeper gives, one at a time. Asked for by an
- * activity and answered by a signal, so that neither waits for the other and either may be away.
+ * The lock is requested by an activity and granted by a signal, so that neither workflow blocks on the other, and either
+ * may be temporarily unavailable.
  */
 export function makeAdmission(operation: Operation): Admission {
   let asked = false;
-  let end: End | undefined;
+  let end: FinalAnswer | undefined;
   let by: InTheWay | undefined;
   let fence: Fence | undefined;
   setHandler(answerSignal, (answer) => {
-    if (answer.operation !== operation.id) return; // meant for an earlier one of this workflow id
+    if (answer.operation !== operation.id) return; // meant for an earlier operation with this workflow id
     if (answer.kind === 'in line') by = answer.by;
     else end ??= answer;
   });
   const answered = () => end !== undefined;
   const ask = (request: AdmissionRequest) =>
-    scheduleActivity<never>('keeper.ask', [request], {
+    scheduleUnfenced['keeper.ask'](request, {
       ...wait(MONTH_MS),
       taskQueue: QUEUES.keeper,
-      summary: `asking for admission to ${request.zone}`,
+      summary: `requesting the lock on ${request.zone}`,
     }).catch((error: unknown) => {
       if (!isCancellation(error)) end ??= { kind: 'failed', error };
     });
-  const standInLine = async (zone: string, first: InTheWay): Promise<void> =>
+  const waitInQueue = async (zone: string, first: InTheWay): Promise<void> =>
     operation.status.during({ what: heldBy(zone, first) }, async (change) => {
       while (!answered()) {
         const seen = by;
@@ -78,9 +79,9 @@ export function makeAdmission(operation: Operation): Admission {
       const asking = new CancellationScope();
       void asking.run(() => ask(request));
       await condition(() => answered() || by !== undefined);
-      if (!answered() && by !== undefined) await standInLine(request.zone, by);
+      if (!answered() && by !== undefined) await waitInQueue(request.zone, by);
       asking.cancel();
-      fence = fenceIn(end as End, request.zone);
+      fence = fenceIn(end as FinalAnswer, request.zone);
     },
     recall(given) {
       asked = given !== undefined;
@@ -88,39 +89,42 @@ export function makeAdmission(operation: Operation): Admission {
     },
     async release() {
       const { id, endsZone, input } = operation;
-      if (!asked) return;
+      if (!asked || input.zone === undefined) return;
       try {
-        await scheduleActivity('keeper.release', [{ zone: input.zone, operation: id, last: endsZone }], {
-          ...WRITE,
-          taskQueue: QUEUES.keeper,
-          summary: `releasing ${input.zone ?? ''}`,
-        });
+        await scheduleUnfenced['keeper.release'](
+          { zone: input.zone, operation: id, last: endsZone },
+          {
+            ...WRITE,
+            taskQueue: QUEUES.keeper,
+            summary: `releasing the lock on ${input.zone}`,
+          },
+        );
       } catch (error) {
         if (!(error instanceof TemporalFailure)) throw error;
-        // The keeper finds out by itself that this operation has closed.
+        // The lock manager will notice on its own that this operation has closed.
         log.error('Cannot release the lease', { operation: id, error });
       }
     },
   };
 }
 
-/** @throws {ApplicationFailure} of type `Conflict` when it was refused */
-function fenceIn(end: End, zone: string) {
+/** @throws {ApplicationFailure} `Conflict` if the lock was refused */
+function fenceIn(end: FinalAnswer, zone: string) {
   if (end.kind === 'granted') return end.fence;
   if (end.kind === 'failed') throw end.error;
   const { workflowId, type, since } = end.by;
   throw ApplicationFailure.nonRetryable(
-    `Cannot work on "${zone}": "${workflowId}" (${type}) holds it since ${since}; look at it with "zonewright op show ${workflowId}"`,
+    `Cannot lock zone "${zone}": "${workflowId}" (${type}) has held it since ${since}; see "zonewright op show ${workflowId}"`,
     'Conflict',
     { zone, holder: workflowId, since },
   );
 }
 
-/** Since when is said of the wait itself. */
+/** The text of the wait. It has no time, because every wait already shows its own start. */
 const heldBy = (zone: string, { workflowId, ahead }: InTheWay): string =>
-  `${zone}: held by ${workflowId}${ahead > 0 ? `, ${ahead} before this one in the line` : ''}`;
+  `${zone}: held by ${workflowId}${ahead > 0 ? `, ${ahead} ahead in the queue` : ''}`;
 
-/** What is asked for; nothing for an operation that conflicts with none on its zone. */
+/** The lock request, or `undefined` if the operation needs no lock. */
 function requestOf(operation: Operation): AdmissionRequest | undefined {
   const { workflowType: type, workflowId, firstExecutionRunId: firstRunId, parent } = workflowInfo();
   const { conflicts } = operation.row;

@@ -4,66 +4,66 @@ import type { RunControl } from './run-control.ts';
 import { approvedFirst, endWith, lookFirst } from './early-approval.ts';
 import { declined } from './questions.ts';
 
-/** Operations whose plan somebody has approved. */
+/** Operations whose plan has been approved. */
 const approved = new WeakSet<RunControl>();
 
-/** Operations that began before held their zone while people thought. */
-const ASKS_FIRST = 'asks-before-admission';
+/** Patch id. Older runs hold the zone lock while they wait for the approval. */
+const ASKS_BEFORE_LOCK = 'asks-before-admission';
 
-/** What another workflow begins was approved with that: a watch, by the person who lets it replace machines. */
+/** A child operation is covered by its parent's approval. For a zone watch, that is the approval of `selfReplace`. */
 const isApprovedWithParent = ({ input }: RunControl): boolean =>
   workflowInfo().parent !== undefined && input.doubt === undefined;
 
-/** Has a plan approved while others may work on the zone; whoever brings an approval, or holds no zone, is asked later or never. */
+/** Asks for the approval before taking the zone lock. Skipped if the input has an approval, or no lock is needed. */
 export async function askFirst(operation: RunControl, body: () => Promise<unknown>): Promise<void> {
   const { row, input } = operation;
   const asks = row.approval && row.conflicts !== 'nothing' && input.approvedPlan === undefined;
-  if (asks && !isApprovedWithParent(operation) && patched(ASKS_FIRST)) await lookFirst(operation, body);
+  if (asks && !isApprovedWithParent(operation) && patched(ASKS_BEFORE_LOCK)) await lookFirst(operation, body);
 }
 
-/** Says that an earlier run of the operation has changed something already: it was approved, where that is needed. */
+/** Marks a continued run as approved: its previous run had already made changes. */
 export const approvedBefore = (operation: RunControl): void => void approved.add(operation);
 
 /**
- * Called before anything is changed, so that no operation can forget to ask.
+ * Called before every change, so that no operation can skip its approval by mistake.
  *
- * @throws {ApplicationFailure} of type `Declined` where the operation's row wants an approval and there is none yet
+ * @throws {ApplicationFailure} `Declined` if the operation type requires an approval and has none yet
  */
 export function mustBeApproved(operation: RunControl): void {
   if (!operation.row.approval || approved.has(operation)) return;
-  throw declined('Cannot change anything: nobody has approved a plan yet');
+  throw declined('Cannot change anything: no plan has been approved yet');
 }
 
-/** Resolves when it is approved and not paused; throws as `mustBeApproved` and `gate` do. */
+/** Requires the approval, then waits while the operation is paused. */
 export async function mayAct(operation: RunControl): Promise<void> {
   mustBeApproved(operation);
   await operation.gate();
 }
 
 /**
- * Nothing changes without an approval of exactly this plan. The starter may have given it already (`--yes` sends the
- * hash of the plan that was shown); otherwise it is asked for, and silence means no.
+ * Gets exactly this plan approved. The input may already carry the approval (`--yes` sends the hash of the plan that was
+ * shown). Otherwise the user is asked, and no answer counts as a rejection.
  *
- * @throws {ApplicationFailure} of type `Declined`, also when another plan was approved than the one that would run
+ * @throws {ApplicationFailure} `Declined`, also if the approved plan differs from this one
  */
 export async function approve(operation: RunControl, planHash: string, what: string): Promise<void> {
   if (approved.has(operation)) return;
-  await mustAgree(operation, planHash, what);
+  await obtainApproval(operation, planHash, what);
   endWith(operation, planHash);
   approved.add(operation);
 }
 
-/** Of this plan and this operation: what was given for another, or for an earlier one of its workflow id, meets no question. */
+/** Ties a question's id to this plan and run, so that an answer meant for another plan or run cannot match it. */
 export const questionKey = (plan: string): string =>
   sha256Hex(canonicalJson({ plan, run: workflowInfo().firstExecutionRunId })).slice(0, 12);
 
-async function mustAgree(operation: RunControl, planHash: string, what: string): Promise<void> {
+async function obtainApproval(operation: RunControl, planHash: string, what: string): Promise<void> {
   if (operation.input.approvedPlan === undefined && isApprovedWithParent(operation)) return;
   const { approvedPlan = approvedFirst(operation), doubt } = operation.input;
   if (approvedPlan === planHash) return;
   if (approvedPlan !== undefined) {
     throw declined(
-      `Cannot ${what}: plan ${approvedPlan.slice(0, 12)} was approved, but plan ${planHash.slice(0, 12)} would run; look at the plan again`,
+      `Cannot ${what}: plan ${approvedPlan.slice(0, 12)} was approved, but plan ${planHash.slice(0, 12)} would run; review the plan again`,
     );
   }
   const choice = await operation.ask({

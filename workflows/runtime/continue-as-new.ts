@@ -1,3 +1,4 @@
+/** Continues a long operation as a new run. Its state travels through the zone store, since it may exceed a payload. */
 import {
   CancellationScope,
   CancelledFailure,
@@ -10,25 +11,25 @@ import type { Fence } from '../../domain/lock/fence.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { runText } from '../../domain/store/operation-text.ts';
 import type { OperationInput } from '../../domain/operations/row.ts';
-import { scheduleLook } from './activities.ts';
+import { scheduleRead } from './activities.ts';
 import type { Admission } from './admission.ts';
 import { approvedBefore } from './approval.ts';
 import { readText, writeText } from './stored-text.ts';
 import type { Operation } from './operation.ts';
 import { LOOK } from './retries.ts';
-import type { LeftUndos } from './undo-stack.ts';
+import type { LeftUndos } from './undo.ts';
 
-/** Once a history has so many events the next part of the work is the next run's: a part adds some hundred. */
-const LONG = 1_000;
+/** Continue as new at this many history events. One unit of work adds a few hundred. */
+const MAX_EVENTS = 1_000;
 
-/** True when what can be left to the next run should be. @param most events that a run may have */
-export function isLong(most = LONG): boolean {
+/** True if the run should continue as new. @param most the number of history events from which it should */
+export function isLong(most = MAX_EVENTS): boolean {
   const { historyLength, continueAsNewSuggested } = workflowInfo();
   return historyLength >= most || continueAsNewSuggested;
 }
 
-/** All that one run has of an operation but its events. */
-interface Legacy {
+/** The state that one run passes to the next. */
+interface SavedState {
   readonly status: Past;
   readonly undos: LeftUndos;
   readonly fence?: Fence | undefined;
@@ -38,22 +39,21 @@ interface Legacy {
 const nameOf = ({ id }: Operation, runs: number) => ({ operation: id, of: runText(runs) });
 
 /**
- * Goes on as a new run where the history has grown long; returns otherwise. To be called after a part of the work and
- * before another, where nothing is under way. The new run begins the body anew, which finds in `operation.left` how far
- * it was.
+ * Continues as new if the history is long, and returns otherwise. Call it between two units of work, when nothing is in
+ * progress. The new run starts the operation's body from the top, and finds `left` in `operation.carriedState`.
  *
- * @param most events that this run may have, where the next part adds more than some hundred
+ * @param most a lower event limit, if the next unit of work adds more than a few hundred
  */
-export async function goOn(operation: Operation, left: unknown, most = LONG): Promise<void> {
+export async function goOn(operation: Operation, left: unknown, most = MAX_EVENTS): Promise<void> {
   if (!isLong(most)) return;
   const { status, undos, fence, input } = operation;
   const runs = (input.earlier?.runs ?? 0) + 1;
-  const legacy: Legacy = { status: status.past, undos: undos.left, fence, left };
-  const text = JSON.stringify(legacy);
+  const saved: SavedState = { status: status.past, undos: undos.left, fence, left };
+  const text = JSON.stringify(saved);
   const pages = await writeText(nameOf(operation, runs), text, (page, summary) =>
-    operation.act('page.write', page, summary),
+    operation.mutate['page.write'](page, summary),
   );
-  // What was said meanwhile holds: neither a pause nor an abort is for the next run to know.
+  // A pause or an abort is not passed to the next run, so both are handled here.
   do await operation.gate();
   while (status.paused);
   if (CancellationScope.current().consideredCancelled) throw new CancelledFailure('Aborted');
@@ -61,10 +61,10 @@ export async function goOn(operation: Operation, left: unknown, most = LONG): Pr
   await continueAsNew({ ...input, earlier: { runs, pages, sha256: sha256Hex(text), startedAt } });
 }
 
-/** Begins where the run before has left off, whatever is said meanwhile: without that nothing could be undone. */
+/** Restores the previous run's state. This cannot be cancelled, because a rollback needs that state. */
 export async function recall(operation: Operation, admission: Admission, earlier: Earlier): Promise<void> {
   const { status, undos, fence, left } = await CancellationScope.nonCancellable(() =>
-    readLegacy(operation, earlier),
+    readSavedState(operation, earlier),
   );
   operation.status.recall(status);
   operation.undos.recall(undos);
@@ -76,32 +76,33 @@ export async function recall(operation: Operation, admission: Admission, earlier
 
 type Earlier = NonNullable<OperationInput['earlier']>;
 
-async function readLegacy(operation: Operation, { runs, pages, sha256 }: Earlier): Promise<Legacy> {
+async function readSavedState(operation: Operation, { runs, pages, sha256 }: Earlier): Promise<SavedState> {
   const { scheduleToCloseTimeout: _patient, ...options } = LOOK;
   try {
     const text = await readText(nameOf(operation, runs), pages, (page, summary) =>
-      scheduleLook('page.read', page, { ...options, summary }),
+      scheduleRead['page.read'](page, { ...options, summary }),
     );
-    if (sha256Hex(text) !== sha256) throw new Error(`Cannot go on: what run ${runs} has left was changed`);
-    return JSON.parse(text) as Legacy;
+    if (sha256Hex(text) !== sha256)
+      throw new Error(`Cannot continue: the saved state of run ${runs} was modified`);
+    return JSON.parse(text) as SavedState;
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
-    // To end here would forget what is to be undone. As with a bug, the lease is kept until somebody has looked.
-    throw new Error(`Cannot go on: what run ${runs} has left cannot be read`, { cause: error });
+    // Failing the workflow would lose its undos. A plain error retries the task and keeps the lock, as a bug does.
+    throw new Error(`Cannot continue: the saved state of run ${runs} cannot be read`, { cause: error });
   }
 }
 
-/** Steps that an account names one by one, where it is summed up. */
-const NAMED = 300;
+/** Up to this many steps are listed individually. */
+const MAX_LISTED_STEPS = 300;
 
 /**
- * Once the account is long, says all that is done by one step: what a run leaves to the next does not grow with the zone.
- * To be called where nothing is under way or would be undone. The manifest has the parts.
+ * Collapses a long list of finished steps into one, so that the state passed between runs does not grow with the zone.
+ * Call it when nothing is in progress and everything is committed. The manifest still lists every resource.
  *
- * @param what as a person reads it: "120 workers have joined"
+ * @param what the summary shown to the user: "120 workers have joined"
  */
 export function sumUp({ status, undos }: Operation, what: string): void {
-  if (!undos.areSettled || (!undos.areSummedUp && status.past.steps.length <= NAMED)) return;
+  if (!undos.areSettled || (!undos.areSummedUp && status.past.steps.length <= MAX_LISTED_STEPS)) return;
   undos.sumUp(what);
   status.sumUp(what);
 }

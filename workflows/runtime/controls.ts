@@ -19,25 +19,25 @@ const refuse = (message: string) => ApplicationFailure.nonRetryable(message, 'De
 /** For validators, which do not run during a replay. */
 function mustBeWithinLimits(args: ControlArgs): void {
   const issue = inputLimitIssue(args);
-  if (issue !== undefined) throw refuse(`Cannot take this ${issue.path}: expected ${issue.expected}`);
+  if (issue !== undefined) throw refuse(`Invalid ${issue.path}: expected ${issue.expected}`);
 }
 
-/** Who has answered a question already, for one who comes late. */
-function answered({ decisions }: OperationStatus, question: string): string {
+/** Tells a user whose answer comes too late who has already decided. */
+function earlierAnswerText({ decisions }: OperationStatus, question: string): string {
   const decision = decisions.findLast((one) => one.question === question);
-  return decision === undefined ? '' : `${personName(decision)} has decided "${decision.choice}" already, `;
+  return decision === undefined ? '' : `${personName(decision)} has already decided "${decision.choice}", `;
 }
 
 /** Headline of an operation that was aborted. */
 export const ABORTED = 'aborted: undoing what was done';
 
-/** For who has started it, and may be another: ` (bob: superseded by …)`; nothing where no reason was given. */
+/** Who aborted the operation and why, e.g. ` (bob: superseded by …)`. Empty if no reason was given. */
 export function whyAborted({ decisions }: OperationStatus): string {
   const decision = decisions.findLast(({ question }) => question === 'abort');
   return decision?.reason ? ` (${personName(decision)}${reasonSuffix(decision.reason)})` : '';
 }
 
-/** Answers `explain` and `progress`, and takes pause, resume, abort and decide. What makes no sense now is refused. */
+/** Installs the `explain` and `progress` queries and the pause, resume, abort and decide updates, with their validators. */
 export function installControls(status: OperationStatus, abort: () => void): void {
   let aborting = false;
   const ended = () => hasEnded(status.phase);
@@ -45,10 +45,10 @@ export function installControls(status: OperationStatus, abort: () => void): voi
     if (ended()) throw refuse(`Cannot change an operation that has ended (${status.phase})`);
   };
   const mustBeControl = (args: ControlArgs) => {
-    if (!controlArgs.safeParse(args).success) throw refuse('Cannot take this: expected {actor, reason}');
+    if (!controlArgs.safeParse(args).success) throw refuse('Invalid arguments: expected {actor, reason}');
     mustBeWithinLimits(args);
     mustBeOpen();
-    if (status.phase === 'undoing') throw refuse('Cannot change an operation while it undoes what it did');
+    if (status.phase === 'undoing') throw refuse('Cannot change an operation while it is rolling back');
   };
   setHandler(explainQuery, () => status.explain());
   setHandler(progressQuery, () => status.progress());
@@ -115,7 +115,7 @@ export function installControls(status: OperationStatus, abort: () => void): voi
         const { question } = status;
         if (question === undefined || question.id !== args.question) {
           throw refuse(
-            `Cannot decide "${args.question}": ${question ? `the open question is "${question.id}"` : `${answered(status, args.question)}no question is open`}`,
+            `Cannot decide "${args.question}": ${question ? `the open question is "${question.id}"` : `${earlierAnswerText(status, args.question)}no question is open`}`,
           );
         }
         if (!question.choices.includes(args.choice)) {

@@ -1,49 +1,49 @@
 /**
- * An operation that a person must approve looks at its plan before it has its zone for itself: others work there while
- * people think. Then it begins anew, and only what was approved may run.
+ * An operation that needs an approval first runs its body without the zone lock, up to that approval, so that it does not
+ * block other operations while the user decides. It then takes the lock and runs the body again, for the approved plan only.
  */
 
-interface FirstLook {
+interface UnlockedPass {
   isOver: boolean;
-  /** Hash of the plan that was approved in it. */
+  /** Hash of the plan that was approved in the unlocked pass. */
   approved?: string;
 }
-const looks = new WeakMap<object, FirstLook>();
+const passes = new WeakMap<object, UnlockedPass>();
 
-/** Ends a first look: its plan is approved, or it needs the zone for what comes next. */
-class Enough extends Error {}
+/** Thrown to end the unlocked pass: the plan is approved, or the next action needs the lock. */
+class EndOfPass extends Error {}
 
-/** @param body comes as far as the approval of its plan, and changes nothing */
+/** @param body the operation's body; it is stopped at its approval, before it changes anything */
 export async function lookFirst(operation: object, body: () => Promise<unknown>): Promise<void> {
-  const look: FirstLook = { isOver: false };
-  looks.set(operation, look);
+  const pass: UnlockedPass = { isOver: false };
+  passes.set(operation, pass);
   try {
     await body();
   } catch (error) {
-    if (!(error instanceof Enough)) throw error;
+    if (!(error instanceof EndOfPass)) throw error;
   } finally {
-    look.isOver = true;
+    pass.isOver = true;
   }
 }
 
-/** True when it has planned before it had its turn: the zone may have changed since. */
-export const hasLookedFirst = (operation: object): boolean => looks.get(operation)?.isOver === true;
+/** True once the unlocked pass is over. The zone may have changed since then. */
+export const hasLookedFirst = (operation: object): boolean => passes.get(operation)?.isOver === true;
 
-/** Hash of the plan that was approved in a first look. */
-export const approvedFirst = (operation: object): string | undefined => looks.get(operation)?.approved;
+/** Hash of the plan that was approved in the unlocked pass. */
+export const approvedFirst = (operation: object): string | undefined => passes.get(operation)?.approved;
 
-/** Ends the first look, if this is one, with a plan that is approved. */
+/** During the unlocked pass, records the approved plan and ends the pass. Otherwise does nothing. */
 export function endWith(operation: object, planHash: string): void {
-  const look = looks.get(operation);
-  if (look === undefined || look.isOver) return;
-  look.approved = planHash;
-  throw new Enough();
+  const pass = passes.get(operation);
+  if (pass === undefined || pass.isOver) return;
+  pass.approved = planHash;
+  throw new EndOfPass();
 }
 
 /**
- * Called before people are asked about anything but the plan, and before anything is written down that others may be
- * writing: in a first look neither would last. The operation gets its turn, and comes here again.
+ * Ends the unlocked pass, if there is one, so that the operation gets here again with the lock. Call it before any
+ * question other than the approval, and before a write that could race with another operation.
  */
 export function needsTurn(operation: object): void {
-  if (looks.get(operation)?.isOver === false) throw new Enough();
+  if (passes.get(operation)?.isOver === false) throw new EndOfPass();
 }

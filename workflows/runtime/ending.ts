@@ -1,9 +1,10 @@
+/** Ends an operation: cleans up after success, rolls back after a failure, and writes the operation's record. */
 import { ApplicationFailure, isCancellation, log, TemporalFailure, workflowInfo } from '@temporalio/workflow';
 import type { SweepScope } from '../../activities/cloud/aws/found.ts';
 import { pagesOf } from '../../domain/store/operation-text.ts';
 import { reasonOf, remarked } from '../../domain/failures/failure.ts';
 import { ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
-import { scheduleAct, type ActInput } from './activities.ts';
+import { scheduleMutation, type MutationInput } from './activities.ts';
 import { ABORTED, whyAborted } from './controls.ts';
 import { failureType, KEEP } from './failure-types.ts';
 import { writeText } from './stored-text.ts';
@@ -13,14 +14,14 @@ import type { Stuck } from './questions.ts';
 import { WRITE } from './retries.ts';
 import { sweep, unwindOrAsk, type UndoEntry } from './undo.ts';
 
-/** Removes what is temporary and writes the record. What cannot be removed fails the operation; the rest stays. */
+/** Deletes temporary resources and writes the record. If a deletion fails, the operation fails without a rollback. */
 export async function succeed<R>(operation: Operation, result: R): Promise<R> {
   const { status, undos } = operation;
   const temporary = undos.entries.filter((entry) => entry.temporary);
   let stuck: readonly Stuck[] = [];
   let left: string[] = [];
   if (temporary.length > 0) {
-    status.undoing('removing what is temporary');
+    status.undoing('deleting temporary resources');
     stuck = await unwindOrAsk(temporary, operation);
     const kinds = kindsOf(operation);
     left = await sweep(
@@ -40,26 +41,26 @@ export async function succeed<R>(operation: Operation, result: R): Promise<R> {
   return result;
 }
 
-/** What an operation can have made: a zone's is looked for in the zone's part of the store only. */
+/** The scope of the sweep. For an operation on a zone, only that zone's part of the store is searched. */
 const scopeOf = ({ id, input: { zone } }: Operation): SweepScope => ({
   operation: id,
   ...(zone === undefined ? {} : { zone }),
 });
 
-/** Kinds that a sweep can find; what was made inside a zone bears no tags. */
+/** The kinds that a sweep can find. Resources inside a cluster have no AWS tags. */
 const kindsOf = ({ undos }: Operation): Kind[] =>
   [...new Set(undos.entries.map(({ kind }) => kind))].filter(
     (kind) => !(ZONE_KINDS as readonly Kind[]).includes(kind),
   );
 
-/** Ids of what shall stay: everything made that is not to be undone, and what is others'. */
+/** Ids that the sweep must leave: created resources that are not being undone, and those of other owners. */
 function keptIds({ status, undos }: Operation, undone: readonly UndoEntry[]): ReadonlySet<string> {
   const gone = new Set(undone.map(({ input }) => input.owner.step));
   const made = status.progress().steps.flatMap(({ step, made: id }) => (gone.has(step) ? [] : (id ?? [])));
   return new Set([...undos.others, ...made]);
 }
 
-/** Ends a failed or aborted operation; returns what its caller shall see. */
+/** Rolls back a failed or aborted operation. Returns the failure that the workflow throws. */
 export async function fail(operation: Operation, error: TemporalFailure): Promise<TemporalFailure> {
   const { status, undos } = operation;
   const kept = error instanceof ApplicationFailure && error.type === KEEP;
@@ -81,16 +82,16 @@ export async function fail(operation: Operation, error: TemporalFailure): Promis
           operation,
         );
   status.end(outcome === 'aborted' ? outcome : 'failed');
-  for (const follow of operation.follows)
-    await followed(() => follow({ kept, undone, stuck: namesOf(stuck) }));
+  for (const callback of operation.follows)
+    await logFailure(() => callback({ kept, undone, stuck: namesOf(stuck) }));
   const end = { outcome, error: reasonOf(error), stays: undos.stays, left: [...namesOf(stuck), ...left] };
-  await followed(() => writeRecord(operation, end));
+  await logFailure(() => writeRecord(operation, end));
   if (stuck.length + left.length > 0) return failLeftover(operation, stuck, left, error);
   if (outcome === 'aborted') {
     return ApplicationFailure.create({
       type: 'Aborted',
       nonRetryable: true,
-      message: `Aborted; ${whatBecame(operation, kept)}${whyAborted(operation.status)}`,
+      message: `Aborted; ${rollbackText(operation, kept)}${whyAborted(operation.status)}`,
       cause: error,
     });
   }
@@ -98,37 +99,39 @@ export async function fail(operation: Operation, error: TemporalFailure): Promis
   return ApplicationFailure.create({
     type: inner,
     nonRetryable: true,
-    message: remarked(reasonOf(error), whatBecame(operation, kept)),
+    message: remarked(reasonOf(error), rollbackText(operation, kept)),
     cause: error,
   });
 }
 
-/** Why an operation failed is worth more than why that cannot be written down; and one account is kept without another. */
-async function followed(follow: () => Promise<void>): Promise<void> {
+/** Logs a failure to write a record, so that it hides neither the operation's own failure nor the other writes. */
+async function logFailure(callback: () => Promise<void>): Promise<void> {
   try {
-    await follow();
+    await callback();
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
-    log.error('Cannot keep account of a failed operation', { error });
+    log.error('Cannot record the outcome of a failed operation', { error });
   }
 }
 
-/** What became of what was made, as a person reads it. */
-function whatBecame({ status, undos }: Operation, kept: boolean): string {
+/** Tells the user what happened to the resources that the operation created. */
+function rollbackText({ status, undos }: Operation, kept: boolean): string {
   const { stays, entries } = undos;
   if (status.noReturn !== undefined)
     return `it cannot be undone: ${status.noReturn}; run it again to finish it`;
-  if (kept) return 'what was made is kept';
+  if (kept) return 'created resources were kept';
   if (stays.length > 0) {
-    const since = entries.length > 0 ? '; what was begun after that was undone' : '';
-    return `${stays.join(', ')}, and that stays${since}`;
+    const since = entries.length > 0 ? '; later steps were undone' : '';
+    return `${stays.join(', ')}, and that is not undone${since}`;
   }
-  return entries.length + status.progress().steps.length === 0 ? 'nothing was made' : 'everything was undone';
+  return entries.length + status.progress().steps.length === 0
+    ? 'nothing was created'
+    : 'everything was undone';
 }
 
 const namesOf = (stuck: readonly Stuck[]): string[] => stuck.map(({ step }) => step);
 
-/** The failure that says what is still there. */
+/** The `Leftover` failure, which lists the steps that could not be undone and the resources that remain. */
 export function failLeftover(
   operation: Operation,
   stuck: readonly Stuck[],
@@ -148,12 +151,12 @@ export function failLeftover(
   });
 }
 
-/** The record outlives the history: written once, to the zone store, also where nobody approved anything. */
+/** Writes the operation's record to the zone store, where it outlives the history. It needs no approval. */
 async function writeRecord(operation: Operation, end: Readonly<Record<string, unknown>>): Promise<void> {
   const { status, input } = operation;
   const { workflowType, workflowId } = workflowInfo();
   const { steps, startedAt } = status.progress();
-  // Steps grow with the zone; no payload does.
+  // The list of steps grows with the zone, so a long one is written in pages.
   const text = JSON.stringify(steps);
   const isLong = pagesOf(text).length > 1;
   const content = {
@@ -169,11 +172,11 @@ async function writeRecord(operation: Operation, end: Readonly<Record<string, un
   };
   const { id } = operation;
   try {
-    const write = (page: ActInput<'page.write'>, summary: string) =>
-      scheduleAct('page.write', page, operation, { ...WRITE, summary });
+    const write = (page: MutationInput<'page.write'>, summary: string) =>
+      scheduleMutation['page.write'](page, operation, { ...WRITE, summary });
     const stepPages = isLong ? await writeText({ operation: id, of: 'steps' }, text, write) : 0;
     const record = { operation: id, content, stepPages };
-    await scheduleAct('record.write', record, operation, { ...WRITE, summary: 'writing the record' });
+    await scheduleMutation['record.write'](record, operation, { ...WRITE, summary: 'writing the record' });
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
     throw ApplicationFailure.create({

@@ -9,10 +9,10 @@ import type { FailureType } from '../../domain/errors.ts';
 import { duration } from '../../domain/durations.ts';
 import { reasonOf, UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
 
-/** The failure that leaves everything standing. */
+/** Type of the failure that ends an operation without a rollback. */
 export const KEEP = 'Kept';
 
-/** What a `ForeignResource` failure names: it bears our tags or name and is not ours, so a sweep must leave it. */
+/** Ids from a `ForeignResource` failure: resources that have our tags or name but are not ours. A sweep must leave them. */
 export function foreignIds(error: unknown): readonly string[] {
   if (error instanceof ApplicationFailure && error.type === 'ForeignResource') {
     const [details] = (error.details ?? []) as readonly { readonly ids?: readonly string[] }[];
@@ -21,11 +21,11 @@ export function foreignIds(error: unknown): readonly string[] {
   return error instanceof Error && error.cause !== undefined ? foreignIds(error.cause) : [];
 }
 
-/** Our own type of a failure, found under the wrappers that Temporal puts around it. */
+/** The zonewright failure type of an error, unwrapped from Temporal's failure chain. */
 export function failureType(error: unknown): string {
   if (error instanceof ApplicationFailure && error.type && error.type !== KEEP) {
     if (error.type === UNREGISTERED_ACTIVITY) return 'GateFailed';
-    // "Not yet" was the last word because the time was over.
+    // `NotYet` only surfaces when the retries have run out of time.
     return error.type === 'NotYet' ? 'GaveUp' : error.type;
   }
   if (error instanceof CancelledFailure) return 'Aborted';
@@ -33,10 +33,10 @@ export function failureType(error: unknown): string {
   return error instanceof TimeoutFailure ? 'CloudUnavailable' : 'GateFailed';
 }
 
-/** What became of a wait whose deadline has passed, whatever its last attempt said; every other failure as it is. */
+/** Turns an activity's overall timeout into `GaveUp`. Returns any other error unchanged. */
 export function gaveUpAfter(ms: number, what: string, error: unknown): unknown {
   if (!(error instanceof ActivityFailure)) return error;
-  // It passes between two attempts, or ends one that is at work.
+  // The deadline can pass between two attempts or during one.
   if (error.retryState !== 'TIMEOUT' && !timedOut(error, 'SCHEDULE_TO_CLOSE')) return error;
   const message = `Gave up waiting for ${what} after ${duration(ms)}: ${reasonOf(error)}`;
   return ApplicationFailure.create({
@@ -47,10 +47,11 @@ export function gaveUpAfter(ms: number, what: string, error: unknown): unknown {
   });
 }
 
+/** Wraps a failure so that the operation ends without a rollback. */
 export const keeping = (cause: TemporalFailure): TemporalFailure =>
   ApplicationFailure.create({ type: KEEP, nonRetryable: true, message: reasonOf(cause), cause });
 
-/** True for an activity that no worker began in time. */
+/** True if no worker picked up the activity in time. */
 export const wasNotTakenUp = (error: unknown): boolean => timedOut(error, 'SCHEDULE_TO_START');
 
 const timedOut = (error: unknown, by: TimeoutFailure['timeoutType']): boolean =>

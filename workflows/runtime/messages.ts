@@ -3,7 +3,7 @@ import type { Explanation, Progress } from '../../domain/explain.ts';
 import type { AdmissionRequest } from '../../domain/lock/leases.ts';
 import { KEEPER_MESSAGES, type Answer, type Release, type Standing } from '../../domain/lock/messages.ts';
 
-/** Every operation answers these; clients know them by name. */
+/** Queries that every operation answers. Clients call them by name. */
 export const explainQuery = defineQuery<Explanation>('explain');
 export const progressQuery = defineQuery<Progress>('progress');
 
@@ -21,7 +21,7 @@ export const resumeUpdate = defineUpdate<string, [ControlArgs]>('resume');
 export const abortUpdate = defineUpdate<string, [ControlArgs]>('abort');
 export const decideUpdate = defineUpdate<string, [DecideArgs]>('decide');
 
-/** Between a zone's keeper and operations on the zone. */
+/** Messages between a zone's lock manager and the operations on that zone. */
 export const askSignal = defineSignal<[AdmissionRequest]>(KEEPER_MESSAGES.ask);
 export const releaseSignal = defineSignal<[Release]>(KEEPER_MESSAGES.release);
 export const standingQuery = defineQuery<Standing, [string]>(KEEPER_MESSAGES.standing);

@@ -8,19 +8,13 @@ import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { OperationStatus } from './status.ts';
 import {
-  actsMeanwhile,
-  scheduleAct,
-  scheduleLook,
-  scheduleWait,
-  type ActInput,
-  type ActName,
-  type ActResult,
-  type LookInput,
-  type LookName,
-  type LookResult,
-  type WaitInput,
-  type WaitName,
-  type WaitResult,
+  activityProxy,
+  isMutatingWait,
+  scheduleByName,
+  scheduleWithLease,
+  type MutationCalls,
+  type ReadCalls,
+  type WaitCalls,
 } from './activities.ts';
 import { mayAct, mustBeApproved } from './approval.ts';
 import { RunControl } from './run-control.ts';
@@ -30,51 +24,77 @@ import { LOOK, UNDO, wait, WRITE } from './retries.ts';
 import { unwind } from './undo.ts';
 
 export interface WaitOptions {
-  /** As a person reads it: "builder i-0abc to power off". */
+  /** What is waited for, as shown to the user: "builder i-0abc to power off". */
   readonly what: string;
-  /** DNS records that somebody has to add. */
+  /** DNS records that the user has to add. */
   readonly toAdd?: Wait['toAdd'];
-  /** Half an hour without it, as long as a gate of a machine may take. */
+  /** Deadline of the wait (default: 30 minutes, enough for a machine's health check). */
   readonly giveUpMs?: number;
-  /** What happens then, where no person is asked about it as about any failure. */
+  /** What happens at the deadline, as shown to the user (default: the usual question about a failure). */
   readonly then?: string;
-  /** After this long without success people are told: state `blocked`. Five minutes without it. */
+  /** After this long the operation's state becomes `blocked`, which notifies users (default: 5 minutes). */
   readonly progressMs?: number;
-  /** How long one attempt may take; a minute without it. */
+  /** Timeout of one attempt (default: 1 minute). */
   readonly attemptMs?: number;
+  /** Run the activity on this zone's task queue (default: the `aws` queue). */
   readonly zone?: string;
-  /** In the Temporal UI; "waiting for <what>" without it. */
+  /** The activity's summary in the Temporal UI (default: "waiting for <what>"). */
   readonly summary?: string;
 }
 
 export interface MustActOptions {
   readonly zone?: string | undefined;
-  /** Without it a day; an hour for what only a worker inside a zone can do, whose border may be dead. */
+  /** How long to retry (default: a day, or an hour on a zone's task queue, whose border may be down). */
   readonly giveUpMs?: number;
 }
 
 export interface FailedEnd {
-  /** True when what was made shall stay. */
+  /** True if the created resources are kept instead of rolled back. */
   readonly kept: boolean;
-  /** Steps that were to be undone. */
+  /** Steps whose undo was attempted. */
   readonly undone: readonly string[];
-  /** Those of them that could not be undone. */
+  /** The steps among them whose undo failed. */
   readonly stuck: readonly string[];
 }
 
 export type Follow = (end: FailedEnd) => Promise<void>;
 
-/** What one operation works with; made by `runOperation`. Its steps are made by `applyPlan`. */
+/** `zone` selects that zone's task queue (default: the `aws` queue). `summary` is shown in the Temporal UI. */
+type CallArgs = [summary: string, zone?: string];
+
+/**
+ * The handle through which an operation's workflow calls activities, created by `runOperation`. For example:
+ * `operation.read['service.look']({ service }, summary, zone)`. Steps that have an undo go through `applyPlan` instead.
+ */
 export class Operation extends RunControl {
-  /** Identity written to tags: workflow id and the first run's id, so that a later operation under the same id differs. */
+  /** The id in resource tags. It includes the first run's id, so that it differs when a workflow id is reused. */
   readonly id: string;
   readonly #fenceOf: () => Fence | undefined;
-  readonly #follows: Follow[] = [];
+  readonly #failureCallbacks: Follow[] = [];
   #endsZone = false;
-  /** What the run before has left to the body of this one, where there was one: see `goOn`. */
+  /** The state that the previous run passed on when it continued as new, if there was one. */
   left: unknown;
 
-  /** @param fenceOf the lease on the zone, once there is one */
+  /** Runs a read-only activity. Honours a pause first, and applies the failure policy if the activity fails. */
+  readonly read: ReadCalls<CallArgs> = activityProxy(this.#read.bind(this));
+
+  /** Like `read`, for a mutation that has no undo. It requires an approved plan, and carries the operation's lease. */
+  readonly mutate: MutationCalls<CallArgs> = activityProxy(this.#mutate.bind(this));
+
+  /**
+   * Runs a mutation that must happen despite a pause, an abort or a failure, such as recording a created resource.
+   * A failure is thrown without asking the user.
+   */
+  readonly mutateNonCancellable: MutationCalls<[summary: string, options?: MustActOptions]> = activityProxy(
+    this.#mutateNonCancellable.bind(this),
+  );
+
+  /** Retries an activity until its condition holds. At the deadline it applies the failure policy. */
+  readonly waitFor: WaitCalls<[options: WaitOptions]> = activityProxy(this.#waitFor.bind(this));
+
+  /** Like `waitFor`, but throws instead of asking the user: `GaveUp` at the deadline, any other failure as it is. */
+  readonly waitOrThrow: WaitCalls<[options: WaitOptions]> = activityProxy(this.#waitOrThrow.bind(this));
+  /** @param fenceOf returns the fencing token, once the zone lock is granted */
   constructor(
     row: OperationRow,
     input: RunControl['input'],
@@ -87,15 +107,15 @@ export class Operation extends RunControl {
     this.#fenceOf = fenceOf;
   }
 
-  /** Its lease on the zone, which every effect carries; none where it conflicts with nobody on a zone. */
+  /** The fencing token of the zone lock. `undefined` if the operation holds no lock. */
   get fence(): Fence | undefined {
     return this.#fenceOf();
   }
-  /** By what right it changes things; the frame gives it to each act and effect. */
+  /** The lease that the runtime passes to every mutation and resource handler. */
   get lease(): Lease {
     return this.fence ?? { none: this.id };
   }
-  /** True once something stays, whatever becomes of the operation. */
+  /** True once something is committed, so that a rollback would no longer undo everything. */
   get hasKept(): boolean {
     return this.undos.stays.length > 0;
   }
@@ -103,78 +123,58 @@ export class Operation extends RunControl {
     return this.#endsZone;
   }
   get follows(): readonly Follow[] {
-    return this.#follows;
+    return this.#failureCallbacks;
   }
 
-  /** Says that the end of this operation is the end of the zone: nobody has to be admitted to it any more. */
+  /** Declares that the zone no longer exists after this operation, so that its lock manager can end. */
   zoneEnds(): void {
     this.#endsZone = true;
   }
 
-  /** Called when the operation has failed and what was to be undone is: what keeps account of its steps follows. */
-  afterFailure(follow: Follow): void {
-    this.#follows.push(follow);
+  /** Registers a callback that runs after a failure and its rollback, for example to update the manifest. */
+  afterFailure(callback: Follow): void {
+    this.#failureCallbacks.push(callback);
   }
 
-  /** Looks at something; changes nothing. */
-  async look<N extends LookName>(
-    name: N,
-    input: LookInput<N>,
-    summary: string,
-    zone?: string,
-  ): Promise<LookResult<N>> {
+  // The proxies above check names, inputs and results, so these methods are untyped.
+
+  async #read(name: string, input: unknown, summary: string, zone?: string): Promise<unknown> {
     await this.gate();
-    const look = () => scheduleLook(name, input, { ...LOOK, summary }, zone);
-    return this.orDecide(summary, look, 'MachineFailed');
+    const read = () => scheduleByName(name, input, { ...LOOK, summary }, zone);
+    return this.orDecide(summary, read, 'MachineFailed');
   }
 
-  /** Changes something that has no undo. */
-  async act<N extends ActName>(
-    name: N,
-    input: ActInput<N>,
-    summary: string,
-    zone?: string,
-  ): Promise<ActResult<N>> {
+  async #mutate(name: string, input: unknown, summary: string, zone?: string): Promise<unknown> {
     await mayAct(this);
-    const act = () => scheduleAct(name, input, this, { ...LOOK, summary }, zone);
-    return this.orDecide(summary, act, 'MachineFailed');
+    const mutate = () => scheduleWithLease(name, input, this, { ...LOOK, summary }, zone);
+    return this.orDecide(summary, mutate, 'MachineFailed');
   }
 
-  /**
-   * Changes something that neither pause, abort nor failure may prevent, such as writing down what was made. It asks
-   * nobody: what cannot be done is thrown.
-   */
-  async mustAct<N extends ActName>(
-    name: N,
-    input: ActInput<N>,
+  async #mutateNonCancellable(
+    name: string,
+    input: unknown,
     summary: string,
     { zone, giveUpMs }: MustActOptions = {},
-  ): Promise<ActResult<N>> {
+  ): Promise<unknown> {
     mustBeApproved(this);
-    const patience = zone === undefined ? WRITE : UNDO;
-    const options = giveUpMs === undefined ? patience : { ...patience, scheduleToCloseTimeout: giveUpMs };
+    const defaults = zone === undefined ? WRITE : UNDO;
+    const options = giveUpMs === undefined ? defaults : { ...defaults, scheduleToCloseTimeout: giveUpMs };
     return CancellationScope.nonCancellable(() =>
-      scheduleAct(name, input, this, { ...options, summary }, zone),
+      scheduleWithLease(name, input, this, { ...options, summary }, zone),
     );
   }
 
-  /** Waits until something has happened; asks when it has not in time. */
-  async waitFor<N extends WaitName>(
-    name: N,
-    input: WaitInput<N>,
-    options: WaitOptions,
-  ): Promise<WaitResult<N>> {
-    await this.#mayWait(name);
-    return this.orDecide(options.what, () => this.within(name, input, options), 'MachineFailed');
+  async #waitFor(name: string, input: unknown, options: WaitOptions): Promise<unknown> {
+    await this.#beforeWait(name);
+    return this.orDecide(options.what, () => this.#waitOrThrow(name, input, options), 'MachineFailed');
   }
 
-  /** Waits and asks nobody. @throws {ApplicationFailure} `GaveUp` at the deadline; a refusal as it is */
-  async within<N extends WaitName>(
-    name: N,
-    input: WaitInput<N>,
+  async #waitOrThrow(
+    name: string,
+    input: unknown,
     { what, then, toAdd, attemptMs, zone, ...options }: WaitOptions,
-  ): Promise<WaitResult<N>> {
-    await this.#mayWait(name);
+  ): Promise<unknown> {
+    await this.#beforeWait(name);
     const { summary = `waiting for ${what}` } = options;
     const giveUpMs = Math.min(options.giveUpMs ?? 30 * MINUTE, LONGEST_MS);
     const { progressMs = giveUpMs > 5 * MINUTE ? 5 * MINUTE : undefined } = options;
@@ -182,24 +182,27 @@ export class Operation extends RunControl {
     const note = {
       what,
       until,
-      then: then ?? 'a person decides, or the default is taken',
+      then: then ?? 'you are asked what to do, or the default applies',
       progressMs,
       ...(toAdd === undefined ? {} : { toAdd }),
     };
+    const activityOptions = { ...wait(giveUpMs, attemptMs), summary };
     try {
       return await this.status.during(note, () =>
-        scheduleWait(name, input, this, { ...wait(giveUpMs, attemptMs), summary }, zone),
+        isMutatingWait(name)
+          ? scheduleWithLease(name, input, this, activityOptions, zone)
+          : scheduleByName(name, input, activityOptions, zone),
       );
     } catch (error) {
       throw gaveUpAfter(giveUpMs, what, error);
     }
   }
 
-  #mayWait(name: WaitName): Promise<void> {
-    return actsMeanwhile(name) ? mayAct(this) : this.gate();
+  #beforeWait(name: string): Promise<void> {
+    return isMutatingWait(name) ? mayAct(this) : this.gate();
   }
 
-  /** Shows a part of the work as one of its steps. */
+  /** Runs `body` and shows it as a step in the operation's progress. */
   async asStep<T>(step: string, body: () => Promise<T>, summary = step): Promise<T> {
     this.status.step(step, { state: 'running', summary });
     try {
@@ -213,15 +216,15 @@ export class Operation extends RunControl {
   }
 
   /**
-   * From now on what was made so far stays, whatever becomes of the operation; of one kind, where it is named.
+   * Commits the resources created so far, or only those of `kind`: a later rollback leaves them in place.
    *
-   * @param what is there to stay, as a person reads it
+   * @param what what is committed, as shown to the user
    */
   keep(what: string, kind?: Kind): void {
     this.undos.keep(what, kind);
   }
 
-  /** Undoes at once what was made of a kind. What cannot be undone now is undone again should the operation fail. */
+  /** Undoes the steps of one kind now. Their undos stay registered, so a later rollback retries any that failed. */
   undoNow(kind: Kind): Promise<readonly Stuck[]> {
     return unwind(
       this.undos.entries.filter((entry) => entry.kind === kind),
@@ -230,10 +233,10 @@ export class Operation extends RunControl {
   }
 
   /**
-   * Passes the point of no return: what was made so far stays, and `body` is reached by no abort. What follows can be
-   * undone again.
+   * Passes a commit point: commits everything so far, and runs `body`, which cannot be aborted. Steps after `body` can
+   * be undone again.
    *
-   * @param what why an abort is refused meanwhile, and what stays from now on, as a person reads it
+   * @param what shown to the user as the reason for refusing an abort, and as what is committed
    */
   async pastReturn<T>(what: string, body: () => Promise<T>): Promise<T> {
     await this.gate();
@@ -241,7 +244,7 @@ export class Operation extends RunControl {
     this.status.pastReturn(what);
     const result = await CancellationScope.nonCancellable(body);
     this.status.pastReturn(undefined);
-    // A cancel from the Temporal UI, which nobody could refuse, counts from here on.
+    // A cancellation from the Temporal UI cannot be refused like an abort. It takes effect here.
     if (CancellationScope.current().consideredCancelled) this.end(new CancelledFailure('Aborted'));
     return result;
   }

@@ -1,7 +1,4 @@
-/**
- * Does several things at the same time. When one fails, the others come to their end before that is thrown: nothing is
- * under way any more when it is undone.
- */
+/** Like `Promise.all`, but waits for all tasks before it throws, so that nothing is still running during a rollback. */
 export async function inParallel<T extends readonly unknown[]>(
   ...tasks: { readonly [N in keyof T]: Promise<T[N]> }
 ): Promise<T> {

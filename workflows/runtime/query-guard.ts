@@ -1,8 +1,8 @@
 /**
- * A query that is not handed over by way of the sticky queue makes the SDK apply what has happened since the last
- * workflow task, outside of any task, and keep the state. A signal that comes before the next task is then handled after
- * what it precedes in every replay, and the operation can go on no more (decision 7). The task that finds such a state
- * fails once: the SDK then forgets the state, and the next attempt has it from the history.
+ * Works around a Temporal SDK problem (decision 7). For a query that does not arrive on the sticky queue, the SDK applies
+ * the events since the last workflow task outside any task, and caches that state. A signal that arrives before the next
+ * task is then handled in a different order than in a replay, and the operation is stuck on a nondeterminism error.
+ * This interceptor fails the next task once, so that the SDK drops the cached state and replays the history.
  */
 import type { WorkflowInterceptorsFactory } from '@temporalio/workflow';
 
@@ -11,7 +11,7 @@ type Activate = NonNullable<
 >;
 type Activation = Parameters<Activate>[0]['activation'];
 
-const AHEAD = 'A query had brought this state ahead of its history; replayed in the next task';
+const AHEAD = 'A query advanced the cached workflow state beyond its history; the next task replays it';
 
 export const interceptors: WorkflowInterceptorsFactory = () => {
   let last = { time: '', length: 0 };
@@ -23,7 +23,7 @@ export const interceptors: WorkflowInterceptorsFactory = () => {
       const length = activation.historyLength ?? 0;
       const isNewTask = activation.isReplaying === true || time !== last.time;
       if (isAhead && isNewTask) throw new Error(AHEAD);
-      // More of the history within one task: only a query asks for that.
+      // Only a query makes the history grow within one task.
       isAhead ||= !isNewTask && length > last.length;
       last = { time, length };
     }
@@ -32,8 +32,8 @@ export const interceptors: WorkflowInterceptorsFactory = () => {
   return { internals: [{ activate }] };
 };
 
-/** Queries never come together with anything else. */
+/** An activation that has a query has no other jobs. */
 const isQuery = ({ jobs }: Activation): boolean => jobs?.some((job) => job.queryWorkflow) === true;
 
-/** When the workflow task began that an activation belongs to; tasks never share it. */
+/** Start time of the activation's workflow task, which is unique to that task. */
 const timeOf = ({ timestamp }: Activation): string => `${String(timestamp?.seconds)}.${timestamp?.nanos}`;

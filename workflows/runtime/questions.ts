@@ -1,3 +1,4 @@
+/** Questions that an operation asks the user, including what to do about a failed step or a failed undo. */
 import { ApplicationFailure, TemporalFailure, condition } from '@temporalio/workflow';
 import { HOUR, LONGEST_MS } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
@@ -8,24 +9,24 @@ import { markdownSummary } from '../../domain/text/markdown.ts';
 import type { OperationStatus } from './status.ts';
 import { failureType, keeping } from './failure-types.ts';
 
-/** Of an operation, what its questions are about. */
+/** The parts of an operation that asking a question needs. */
 export interface Asking {
   readonly status: OperationStatus;
   readonly input: OperationInput;
   readonly row: OperationRow;
-  /** What becomes of a failed step. */
+  /** The failure policy: ask, roll back, or keep. */
   readonly onFailure: OperationInput['onFailure'];
-  /** Why the operation ends; from then on nothing is asked. */
+  /** The failure that is ending the operation, if any. No question is asked after it is set. */
   readonly ending: TemporalFailure | undefined;
   end(reason: TemporalFailure): TemporalFailure;
 }
 
-/** A registry's refusal has 400 characters, the cause at their end. */
+/** Long enough for a container registry's error, which has about 400 characters with the cause at the end. */
 const LONGEST_QUESTION = 1_500;
 
 export type Asked = Pick<Question, 'id' | 'text' | 'choices' | 'default'>;
 
-/** @param deadlineMs when its default is taken; as long as the operation was told without it */
+/** @param deadlineMs time until the default answer applies (default: the operation's `questionDeadlineMs`) */
 export async function ask(
   operation: Asking,
   question: Asked,
@@ -33,14 +34,14 @@ export async function ask(
 ): Promise<string> {
   const { status, input } = operation;
   if (isSchedule(input.actor)) return question.default;
-  // One question at a time: a person decides about one thing. Of several that wait, one gets its turn.
+  // Only one question is open at a time. The others wait here.
   while (status.question) await condition(() => status.question === undefined);
   if (operation.ending) throw operation.ending;
-  return pose(status, question, Math.min(deadlineMs, LONGEST_MS));
+  return openQuestion(status, question, Math.min(deadlineMs, LONGEST_MS));
 }
 
-/** Asks, whatever state the operation is in; the default is taken at the deadline. */
-async function pose(status: OperationStatus, question: Asked, deadlineMs: number): Promise<string> {
+/** Opens the question whatever the operation's state. The default answer applies at the deadline. */
+async function openQuestion(status: OperationStatus, question: Asked, deadlineMs: number): Promise<string> {
   const at = new Date();
   const deadline = new Date(at.getTime() + deadlineMs).toISOString();
   const mine: Question = { ...question, askedAt: at.toISOString(), deadline };
@@ -57,16 +58,16 @@ async function pose(status: OperationStatus, question: Asked, deadlineMs: number
   }
 }
 
-/** What could not be undone, and why. */
+/** A step whose undo failed, and why. */
 export interface Stuck {
   readonly step: string;
   readonly because: string;
 }
 
-/** While the question stands nobody else can work on the zone. */
+/** Short, because the operation holds the zone lock while the question is open. */
 const UNDO_QUESTION_MS = HOUR;
 
-/** What shall become of what cannot be undone. Left where nobody may be asked, or nobody answers. */
+/** Asks what to do about failed undos. Returns `leave` if no user may be asked, or none answers. */
 export async function askAboutUndo(
   operation: Asking,
   stuck: readonly Stuck[],
@@ -75,7 +76,7 @@ export async function askAboutUndo(
   if (isSchedule(input.actor) || input.onFailure !== 'ask') return 'leave';
   const steps = stuck.map(({ step }) => `"${step}"`).join(', ');
   const reasons = [...new Set(stuck.map(({ because }) => firstLine(because)))].join('; ');
-  const choice = await pose(
+  const choice = await openQuestion(
     status,
     {
       id: status.nextQuestionId(),
@@ -91,40 +92,40 @@ export async function askAboutUndo(
   return choice as 'retry' | 'wait' | 'leave';
 }
 
-/** Ends an operation because a person, or the deadline of a question, said no. */
+/** The failure for a question that the user, or its default answer, declined. */
 export const declined = (message: string): ApplicationFailure =>
   ApplicationFailure.nonRetryable(message, 'Declined');
 
 async function askAboutFailure(operation: Asking, step: string, error: TemporalFailure): Promise<string> {
   const { status, input } = operation;
-  // Past the point of no return there is nothing to roll back to.
-  const back = status.noReturn === undefined;
-  if (operation.onFailure !== 'ask') return back ? operation.onFailure : 'keep';
-  if (isSchedule(input.actor)) return back ? 'roll-back' : 'keep';
+  // After the commit point there is nothing to roll back to.
+  const canRollBack = status.noReturn === undefined;
+  if (operation.onFailure !== 'ask') return canRollBack ? operation.onFailure : 'keep';
+  if (isSchedule(input.actor)) return canRollBack ? 'roll-back' : 'keep';
   return ask(operation, {
     id: status.nextQuestionId(),
-    text: shortened(whatHappened(step, error), LONGEST_QUESTION),
-    choices: back ? ['retry', 'roll-back', 'keep'] : ['retry', 'keep'],
-    default: back ? operation.row.onFailure : 'keep',
+    text: shortened(failureText(step, error), LONGEST_QUESTION),
+    choices: canRollBack ? ['retry', 'roll-back', 'keep'] : ['retry', 'keep'],
+    default: canRollBack ? operation.row.onFailure : 'keep',
   });
 }
 
-/** A wait that was given up says so itself, with its last reason. */
-const whatHappened = (step: string, error: TemporalFailure): string => {
+/** The message of a timed-out wait already names the wait and its last error. */
+const failureText = (step: string, error: TemporalFailure): string => {
   const message = firstLine(reasonOf(error));
   return failureType(error) === 'GaveUp' ? message : `"${step}" failed: ${message}`;
 };
 
-/** What follows is evidence, such as a machine's last words; the step's error keeps all of it. */
+/** Further lines are diagnostics, such as a machine's console output. The step's error keeps all of them. */
 const firstLine = (message: string): string => message.split('\n')[0] ?? '';
 
-/** Who stands in the way of whom is no question: no answer makes a lost lease or a zone that is there go away. */
-const BEYOND_DECISION: readonly string[] = ['Conflict', 'Fenced'] satisfies FailureType[];
+/** Failures that are not put to the user: no answer restores a lost lease or resolves a conflict. */
+const FATAL_TYPES: readonly string[] = ['Conflict', 'Fenced'] satisfies FailureType[];
 
-/** Returns when a failed step shall be tried again; otherwise ends the operation. */
+/** Applies the failure policy to a failed step. Returns if the step is to be retried; otherwise ends the operation. */
 export async function overcome(operation: Asking, step: string, error: TemporalFailure): Promise<void> {
   if (operation.ending) throw operation.ending;
-  if (BEYOND_DECISION.includes(failureType(error)))
+  if (FATAL_TYPES.includes(failureType(error)))
     throw operation.end(operation.status.noReturn === undefined ? error : keeping(error));
   const choice = await askAboutFailure(operation, step, error);
   if (choice === 'retry') return;

@@ -4,12 +4,15 @@ import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
 import { PKI_KINDS, ZONE_KINDS, type Kind } from '../../domain/resources/index.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
 
-/** The task queue that hosts a kind's activities. */
+/** The task queue of a resource kind's handler. */
 export function queueOf(kind: Kind, zone: string | undefined): string {
   if ((PKI_KINDS as readonly Kind[]).includes(kind)) return QUEUES.pki;
   if (!(ZONE_KINDS as readonly Kind[]).includes(kind)) return QUEUES.aws;
   if (zone === undefined)
-    throw ApplicationFailure.nonRetryable(`Cannot place "${kind}": it needs a zone`, 'InvalidInput');
+    throw ApplicationFailure.nonRetryable(
+      `Cannot choose a task queue for "${kind}": it needs a zone`,
+      'InvalidInput',
+    );
   return zoneQueue(zone);
 }
 

@@ -8,7 +8,7 @@ import { wait } from './retries.ts';
 /** Images and NAT gateways are known to take up to an hour on a bad day. */
 const READY_GIVE_UP_MS = 2 * 3_600_000;
 
-/** Waits until what was made or changed can be used; at once for kinds that always can. */
+/** Waits until a created or updated resource is usable. Returns at once for kinds that have no readiness check. */
 export async function untilReady(
   operation: Operation,
   kind: Kind,
@@ -33,5 +33,5 @@ export async function untilReady(
 export const deadlineOf = (what: string, giveUpMs: number) => ({
   what,
   until: new Date(Date.now() + giveUpMs).toISOString(),
-  then: 'a person decides, or the default is taken',
+  then: 'you are asked what to do, or the default applies',
 });

@@ -1,14 +1,14 @@
 import { ActivityCancellationType, type ActivityOptions } from '@temporalio/workflow';
 
-/** An operation undoes a step only after its do has closed, so cancellation always waits for the activity. */
+/** A step may be undone only after its activity has closed, so cancellation always waits for the activity. */
 const cancellationType = ActivityCancellationType.WAIT_CANCELLATION_COMPLETED;
 
-/** A worker that stands still for twenty seconds comes back to its activities; one that is dead is missed after this. */
+/** A worker that stalls for twenty seconds keeps its activities. A dead one is detected after this timeout. */
 const heartbeatTimeout = '30 seconds';
 
 /**
- * One effect: a few cloud calls. Retried while the cloud is unavailable or not ready; after ten minutes without
- * success the operation asks what to do. The requests inside time out before the activity does.
+ * For a resource handler, which makes a few cloud calls. It is retried while the cloud is unavailable or not ready, and
+ * after ten minutes the operation asks what to do. The requests inside time out before the activity does.
  */
 export const EFFECT: ActivityOptions = {
   startToCloseTimeout: '2 minutes',
@@ -18,7 +18,7 @@ export const EFFECT: ActivityOptions = {
   cancellationType,
 };
 
-/** A look-up: seconds. */
+/** For a short read or mutation that takes seconds. */
 export const LOOK: ActivityOptions = {
   startToCloseTimeout: '60 seconds',
   scheduleToCloseTimeout: '5 minutes',
@@ -27,7 +27,7 @@ export const LOOK: ActivityOptions = {
   cancellationType,
 };
 
-const patiently = {
+const LONG_RETRIES = {
   startToCloseTimeout: '2 minutes',
   heartbeatTimeout,
   retry: { initialInterval: '500 milliseconds', backoffCoefficient: 1.5, maximumInterval: '15 seconds' },
@@ -35,23 +35,24 @@ const patiently = {
 } as const satisfies ActivityOptions;
 
 /**
- * An undo: somebody takes it up within minutes or is not there, as on the queue of a zone whose border is dead. After an
- * hour without success it is asked about, since nobody else can work on the zone meanwhile.
+ * For an undo. If no worker picks it up within minutes, there is none, as on the queue of a zone whose border is down.
+ * After an hour of failures the user is asked, because the operation holds the zone lock meanwhile.
  */
 export const UNDO: ActivityOptions = {
-  ...patiently,
+  ...LONG_RETRIES,
   scheduleToStartTimeout: '5 minutes',
   scheduleToCloseTimeout: '1 hour',
 };
 
-/** What is written down: records, manifests, leases. Without it others would be misled, so it is tried for a day. */
-export const WRITE: ActivityOptions = { ...patiently, scheduleToCloseTimeout: '24 hours' };
+/** For writes of records, manifests and leases. Other operations rely on them, so they are retried for a day. */
+export const WRITE: ActivityOptions = { ...LONG_RETRIES, scheduleToCloseTimeout: '24 hours' };
 
 /**
- * The one way to wait: an activity that throws `NotYet` with its next delay, so that retries add nothing to the
- * history. `giveUpMs` is the deadline after which the operation decides; an attempt that does more than look says by
- * `attemptMs` how long it may take, and beats meanwhile. Where a look fails, the pauses grow with the time that it lasts: who has
- * too much to do is not asked every second.
+ * For every wait: the activity throws `NotYet` with its next delay, so that polling adds nothing to the history. Other
+ * errors back off gradually, so that an overloaded service is not polled every second.
+ *
+ * @param giveUpMs deadline of the whole wait
+ * @param attemptMs timeout of one attempt; an attempt that does lengthy work sends heartbeats
  */
 export const wait = (giveUpMs: number, attemptMs = 60_000): ActivityOptions => ({
   startToCloseTimeout: attemptMs,

@@ -7,18 +7,18 @@ import type { OperationStatus } from './status.ts';
 import { failureType, foreignIds } from './failure-types.ts';
 import { needsTurn } from './early-approval.ts';
 import { ask, overcome, type Asked, type Asking } from './questions.ts';
-import { Undos } from './undo-stack.ts';
+import { Undos } from './undo.ts';
 
-/** Whether an operation goes on: it may be paused, asked about, or at its end. */
+/** An operation's control flow: pausing, questions, the failure policy, and the failure that ends it. */
 export class RunControl implements Asking {
-  /** What holds for its kind, whoever starts it. */
+  /** The definition of the operation's type. */
   readonly row: OperationRow;
   readonly input: OperationInput & About;
   readonly status: OperationStatus;
-  /** The frame's alone; operations say `keep` and `pastReturn`. */
+  /** For the runtime only. Operations use `commit` and `passCommitPoint`. */
   readonly undos = new Undos();
   #ending: TemporalFailure | undefined;
-  #turn: Promise<void> = Promise.resolve();
+  #lastDecision: Promise<void> = Promise.resolve();
   #onFailure: OperationInput['onFailure'];
 
   constructor(row: OperationRow, input: RunControl['input'], status: OperationStatus) {
@@ -28,51 +28,51 @@ export class RunControl implements Asking {
     this.#onFailure = input.onFailure;
   }
 
-  /** What becomes of a failed step. */
+  /** The failure policy in effect: ask, roll back, or keep. */
   get onFailure(): OperationInput['onFailure'] {
     return this.#onFailure;
   }
 
-  /** Does a part of the work whose plan says what becomes of its failures, unless whoever started all of it has. */
+  /** Runs `body` under a plan's own failure policy, unless the operation's input sets one other than `ask`. */
   async deciding<T>(onFailure: 'roll-back' | undefined, body: () => Promise<T>): Promise<T> {
-    const { onFailure: told } = this.input;
-    this.#onFailure = told === 'ask' ? (onFailure ?? told) : told;
+    const { onFailure: requested } = this.input;
+    this.#onFailure = requested === 'ask' ? (onFailure ?? requested) : requested;
     try {
       return await body();
     } finally {
-      this.#onFailure = told;
+      this.#onFailure = requested;
     }
   }
 
-  /** Why the operation ends; from then on no step starts and nothing is asked. */
+  /** The failure that is ending the operation, if any. After it is set, no step starts and no question is asked. */
   get ending(): TemporalFailure | undefined {
     return this.#ending;
   }
 
-  /** Ends the operation. Returns why it ends, which is what was said first. */
+  /** Ends the operation. The first reason wins, and is returned. */
   end(reason: TemporalFailure): TemporalFailure {
     this.#ending ??= reason;
     return this.#ending;
   }
 
-  /** Resolves when not paused; throws when aborted or when another step's failure ends the operation. */
+  /** Waits while the operation is paused. Throws if it was aborted, or another step's failure is ending it. */
   async gate(): Promise<void> {
     const { status } = this;
     if (status.paused) await condition(() => !status.paused || this.#ending !== undefined);
     if (this.#ending) throw this.#ending;
   }
 
-  /** Asks a person; the default is taken at the deadline, and at once when nobody may be asked. */
+  /** Asks the user. The default answer applies at the deadline, or at once if a schedule started the operation. */
   ask(question: Asked, deadlineMs?: number): Promise<string> {
     return ask(this, question, deadlineMs);
   }
 
-  /** Does several things at the same time. Once one has failed for good the others are given up. */
-  async together(...things: readonly (() => Promise<unknown>)[]): Promise<void> {
+  /** Runs tasks concurrently. The first one to throw cancels the others. */
+  async together(...tasks: readonly (() => Promise<unknown>)[]): Promise<void> {
     const scope = new CancellationScope();
     await scope.run(async () => {
       try {
-        await Promise.all(things.map((thing) => thing()));
+        await Promise.all(tasks.map((task) => task()));
       } catch (error) {
         scope.cancel();
         throw error;
@@ -81,13 +81,13 @@ export class RunControl implements Asking {
   }
 
   /**
-   * Runs `body` until it succeeds or a person or deadline decides otherwise. Failures of the types `passing` are thrown
-   * at once: whoever called decides about them.
+   * Runs `body`, and applies the failure policy if it fails: by default the user chooses to retry, roll back or keep.
+   * Failures of the `rethrown` types are left to the caller.
    */
   async orDecide<T>(
     step: string,
     body: (retries: number) => Promise<T>,
-    ...passing: readonly FailureType[]
+    ...rethrown: readonly FailureType[]
   ): Promise<T> {
     for (let retries = 0; ; retries++) {
       try {
@@ -96,13 +96,13 @@ export class RunControl implements Asking {
         return result;
       } catch (error) {
         if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
-        if (passing.some((type) => type === failureType(error))) throw error;
+        if (rethrown.some((type) => type === failureType(error))) throw error;
         needsTurn(this);
         this.status.step(step, { state: 'failed', error: reasonOf(error) });
         for (const id of foreignIds(error)) this.undos.leave(id);
-        // One failure after the other: what is decided about the first may end the operation.
-        const decided = this.#turn.then(() => overcome(this, step, error));
-        this.#turn = decided.catch(() => undefined);
+        // Failures are handled one at a time, because the decision about the first may end the operation.
+        const decided = this.#lastDecision.then(() => overcome(this, step, error));
+        this.#lastDecision = decided.catch(() => undefined);
         await decided;
       }
     }

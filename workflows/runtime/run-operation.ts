@@ -29,8 +29,8 @@ import { Operation } from './operation.ts';
 import { recall } from './continue-as-new.ts';
 
 /**
- * Runs an operation: parses its input first, answers explain and the controls, waits for admission to its zone, and
- * on failure or abort undoes what was registered, proves by a sweep that nothing is left, and writes the record.
+ * Runs an operation: validates its input, installs the queries and controls, takes the zone lock and runs `body`. After a
+ * failure or an abort it runs the registered undos and sweeps for leftovers. It always writes the operation's record.
  */
 export async function runOperation<S extends InputSchema, R>(
   row: OperationRow<S>,
@@ -44,7 +44,7 @@ export async function runOperation<S extends InputSchema, R>(
   const admission = makeAdmission(operation);
   installControls(status, () => root.cancel());
   root.cancelRequested.catch(() => {
-    // A cancel from the Temporal UI passes by the controls; what has no way back goes on all the same.
+    // A cancellation from the Temporal UI bypasses the abort validator. Past a commit point the work continues anyway.
     if (status.noReturn !== undefined) return;
     operation.end(new CancelledFailure('Aborted'));
     if (status.phase === 'running') status.undoing(ABORTED);
@@ -61,7 +61,7 @@ export async function runOperation<S extends InputSchema, R>(
         return body(operation, input);
       }),
     );
-    // An abort may come together with the last answer; it was accepted, so it counts where there is anything to undo.
+    // An abort can arrive together with the last activity result. It was accepted, so roll back if anything can be undone.
     if (root.consideredCancelled && !operation.undos.areSettled) throw new CancelledFailure('Aborted');
   } catch (error) {
     // A bug in workflow code undoes nothing: the task is retried until fixed code is deployed.
@@ -80,14 +80,14 @@ export async function runOperation<S extends InputSchema, R>(
       await admission.release();
       return done;
     } catch (error) {
-      // A bug holds the zone: what it left half done is nobody else's to work on.
+      // After a bug the lock is kept, so that no other operation runs on half-finished work.
       if (error instanceof TemporalFailure) await admission.release();
       throw error;
     }
   });
 }
 
-/** What `domain/` refuses (a plan that cannot be made) is a failure of the operation, not a bug of the workflow. */
+/** Turns errors from `domain/`, such as an impossible plan, into failures. Temporal would retry them as bugs. */
 async function asFailures<T>(body: () => Promise<T>): Promise<T> {
   try {
     return await body();
@@ -110,8 +110,8 @@ function parseInput<S extends InputSchema>({ input: schema, startedBy }: Operati
   try {
     refuseOversized(raw, what);
     const input = parse(schema, currentInput(workflowType, raw), what);
-    refuseOthers(input, startedBy, what);
-    refuseInvented(input, what);
+    refuseDisallowedActor(input, startedBy, what);
+    refuseForgedState(input, what);
     return input;
   } catch (error) {
     if (!(error instanceof InvalidInput)) throw error;
@@ -122,7 +122,7 @@ function parseInput<S extends InputSchema>({ input: schema, startedBy }: Operati
 /** Patch id. Older runs took input of any size. */
 const INPUT_LIMITS = 'input-limits';
 
-/** Only where input enters: a child or a continued run has its input from a run that was accepted. */
+/** Checks only input from clients. A child or a continued run gets its input from a run that was already accepted. */
 function refuseOversized(raw: unknown, what: string): void {
   const { parent, continuedFromExecutionRunId } = workflowInfo();
   if (parent !== undefined || continuedFromExecutionRunId !== undefined) return;
@@ -130,18 +130,23 @@ function refuseOversized(raw: unknown, what: string): void {
   if (issue !== undefined && patched(INPUT_LIMITS)) throw new InvalidInput(what, [issue]);
 }
 
-/** What an earlier run has left says what is to be undone: nobody else may. */
-function refuseInvented({ earlier }: OperationInput, what: string): void {
+/** `earlier` points at saved state that says what to undo, so only continue-as-new may set it. */
+function refuseForgedState({ earlier }: OperationInput, what: string): void {
   if (earlier === undefined || workflowInfo().continuedFromExecutionRunId !== undefined) return;
   throw new InvalidInput(what, [
     { path: 'earlier', value: earlier, expected: 'nothing: this is the first run' },
   ]);
 }
 
-/** What only persons may start is started by no schedule and no watch, whoever made that. */
-function refuseOthers({ actor }: OperationInput, startedBy: OperationRow['startedBy'], what: string): void {
+/** Refuses a schedule or a zone watch as the actor if the operation type does not allow it. */
+function refuseDisallowedActor(
+  { actor }: OperationInput,
+  startedBy: OperationRow['startedBy'],
+  what: string,
+): void {
   const refuse = (expected: string) => new InvalidInput(what, [{ path: 'actor', value: actor, expected }]);
   if (isSchedule(actor) && !startedBy.includes('schedule'))
-    throw refuse('a person: no schedule may start it');
-  if (isWatch(actor) && !startedBy.includes('watch')) throw refuse('a person: no watch may start it');
+    throw refuse('a user: this operation cannot be started by a schedule');
+  if (isWatch(actor) && !startedBy.includes('watch'))
+    throw refuse('a user: this operation cannot be started by a zone watch');
 }

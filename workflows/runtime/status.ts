@@ -1,3 +1,4 @@
+/** An operation's status: its phase, steps, waits, open question and decisions, and how they are published. */
 import {
   CancellationScope,
   condition,
@@ -26,14 +27,14 @@ import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts'
 import { hasEnded, type OperationState } from '../../domain/operations/states.ts';
 
 /**
- * Writes what an operation says about itself where it can be read while no worker answers: memo, current details, search
- * attributes. Each publication costs history events, so only what has changed is written.
+ * Publishes the status where it can be read even if no worker is running: memo, Current Details and search attributes.
+ * Each write adds history events, so only changes are written.
  */
-class Publication {
+class StatusPublisher {
   #text = '';
   #state: OperationState | undefined;
 
-  /** Written once at the start: what people filter by. */
+  /** Sets the search attributes that never change. */
   announce({ type, actor, zone }: Pick<Explanation, 'type' | 'actor' | 'zone'>): void {
     upsertSearchAttributes({
       [SEARCH_ATTRIBUTES.operation]: [type],
@@ -55,9 +56,8 @@ class Publication {
   }
 }
 
-const nowInStepLog = (): string => new Date().toISOString();
-
-/** How far each step is, as a person follows it. */
+const now = (): string => new Date().toISOString();
+/** The state of each step, as shown in the operation's progress. */
 class StepLog {
   readonly #steps = new Map<string, StepView>();
 
@@ -69,16 +69,16 @@ class StepLog {
     for (const view of steps) this.#steps.set(view.step, view);
   }
 
-  /** One step stands for all that there are. */
+  /** Replaces all steps with a single finished one. */
   sumUp(summary: string): void {
-    const { startedAt = nowInStepLog() } = this.views[0] ?? {};
+    const { startedAt = now() } = this.views[0] ?? {};
     this.#steps.clear();
     this.note('so far', { state: 'done', summary, startedAt });
   }
 
   note(step: string, change: Partial<StepView> & Pick<StepView, 'state'>): void {
     const known: StepView = this.#steps.get(step) ?? { step, summary: step, state: 'waiting' };
-    // Once a step runs again, how it ended before is history.
+    // A step that runs again loses the error and end time of its previous attempt.
     const { endedAt: _endedAt, error: _error, ...fresh } = known;
     const before: Partial<StepView> = change.state === 'running' || change.state === 'done' ? fresh : known;
     this.#steps.set(step, { step, summary: known.summary, ...before, ...timesOf(change, before), ...change });
@@ -87,17 +87,15 @@ class StepLog {
 
 function timesOf({ state }: Pick<StepView, 'state'>, { startedAt }: Partial<StepView>): Partial<StepView> {
   if (state === 'waiting') return {};
-  return state === 'running' || state === 'undoing'
-    ? { startedAt: startedAt ?? nowInStepLog() }
-    : { endedAt: nowInStepLog() };
+  return state === 'running' || state === 'undoing' ? { startedAt: startedAt ?? now() } : { endedAt: now() };
 }
 
 export interface WaitNote extends Omit<Wait, 'since'> {
-  /** After this long people are told: state `blocked`. */
+  /** After this long the operation's state becomes `blocked`, which notifies users. */
   readonly progressMs?: number | undefined;
 }
 
-/** What an operation waits for at this moment, and whether any of it takes longer than it should. */
+/** An operation's current waits, and whether any of them is overdue. */
 export class Waits {
   readonly #open = new Set<Wait>();
   readonly #changed: () => void;
@@ -114,7 +112,7 @@ export class Waits {
     return this.#late > 0;
   }
 
-  /** Notes a wait while `body` runs; `change` says in other words what is waited for. */
+  /** Shows a wait while `body` runs. `change` updates its text. */
   async during<T>(
     { progressMs, ...wait }: WaitNote,
     body: (change: (what: string) => void) => Promise<T>,
@@ -137,7 +135,7 @@ export class Waits {
     }
   }
 
-  /** Runs `body`; when it takes longer than `progressMs`, people are told until it ends. */
+  /** Runs `body`. Once it has taken longer than `progressMs`, the operation is `blocked` until it ends. */
   async expecting<T>(progressMs: number, what: string, body: () => Promise<T>): Promise<T> {
     const clock = new CancellationScope();
     let isLate = false;
@@ -161,15 +159,13 @@ export class Waits {
   }
 }
 
-const now = (): string => new Date().toISOString();
-
-/** What an operation can say about itself at any moment, and what was said to it. */
+/** The state behind an operation's `explain` and `progress` queries. */
 export class OperationStatus {
   readonly #input: OperationInput & { readonly zone?: string | undefined };
   readonly #startedAt: string;
   readonly #steps = new StepLog();
   readonly #waits = new Waits(() => this.#publish());
-  readonly #publication = new Publication();
+  readonly #publisher = new StatusPublisher();
   readonly #decisions: Decision[] = [];
   #phase: Phase = 'running';
   #undoing = '';
@@ -182,7 +178,7 @@ export class OperationStatus {
   constructor(input: OperationInput & { readonly zone?: string | undefined }) {
     this.#input = input;
     this.#startedAt = input.earlier?.startedAt ?? now();
-    this.#publication.announce(this.#identity());
+    this.#publisher.announce(this.#identity());
     void CancellationScope.nonCancellable(() => this.#publishChanges());
   }
 
@@ -198,7 +194,7 @@ export class OperationStatus {
   get decisions(): readonly Decision[] {
     return this.#decisions;
   }
-  /** Why there is no way back; absent as long as an abort undoes everything. */
+  /** Why the operation cannot be aborted at the moment, if it is passing a commit point. */
   get noReturn(): string | undefined {
     return this.#noReturn;
   }
@@ -220,7 +216,7 @@ export class OperationStatus {
     this.#publish();
   }
 
-  /** From now on an abort is refused for this reason; without one it is taken again. */
+  /** Refuses aborts with this reason from now on. `undefined` allows them again. */
   pastReturn(reason: string | undefined): void {
     this.#noReturn = reason;
     this.#publish();
@@ -232,13 +228,13 @@ export class OperationStatus {
     this.#publish();
   }
 
-  /** Closes a question, whether or not somebody has answered it. */
+  /** Closes a question, whether or not it was answered. */
   close(question: Question): void {
     if (this.#question === question) this.#question = undefined;
     this.#publish();
   }
 
-  /** Notes who has decided what. A second answer finds no question, also one that arrives together with the first. */
+  /** Records a decision and closes its question at once, so that a second answer in the same task is refused. */
   decided({
     actorName,
     ...decision
@@ -247,7 +243,7 @@ export class OperationStatus {
     if (this.#question?.id === decision.question) this.#question = undefined;
   }
 
-  /** Id of the next question about a failure: never used twice, so that a late answer meets no later question. */
+  /** Id of the next question about a failure. Ids are never reused, so a late answer cannot match a later question. */
   nextQuestionId(): string {
     return `failure-${++this.#questions}`;
   }
@@ -256,7 +252,7 @@ export class OperationStatus {
     return { steps: this.#steps.views, decisions: this.#decisions, questions: this.#questions };
   }
 
-  /** Goes on with the account of an earlier run; what was said to this one already comes after it. */
+  /** Restores the previous run's status. Decisions that this run has already received stay last. */
   recall({ steps, decisions, questions }: Past): void {
     this.#steps.recall(steps);
     this.#decisions.unshift(...decisions);
@@ -264,7 +260,7 @@ export class OperationStatus {
     this.#publish();
   }
 
-  /** From now on it only undoes; `headline` says what. */
+  /** Enters the `undoing` phase, with this headline. */
   undoing(headline: string): void {
     this.#phase = 'undoing';
     this.#undoing = headline;
@@ -278,27 +274,27 @@ export class OperationStatus {
   }
 
   explain(): Explanation {
-    const situation = this.#situation();
-    const { waits, question, paused, noReturn } = situation;
+    const snapshot = this.#snapshot();
+    const { waits, question, paused, noReturn } = snapshot;
     return {
       ...this.#identity(),
       startedAt: this.#startedAt,
-      state: stateOf(situation),
-      headline: headlineOf(situation),
+      state: stateOf(snapshot),
+      headline: headlineOf(snapshot),
       waits,
       ...(question ? { question } : {}),
       ...(paused ? { paused } : {}),
       ...(noReturn === undefined ? {} : { noReturn }),
-      youCan: youCan(situation),
+      youCan: youCan(snapshot),
       decisions: this.#decisions,
     };
   }
 
   progress(): Progress {
-    return { state: stateOf(this.#situation()), startedAt: this.#startedAt, steps: this.#steps.views };
+    return { state: stateOf(this.#snapshot()), startedAt: this.#startedAt, steps: this.#steps.views };
   }
 
-  #situation(): Situation {
+  #snapshot(): Situation {
     return {
       phase: this.#phase,
       undoing: this.#undoing,
@@ -327,17 +323,17 @@ export class OperationStatus {
     this.#isStale = true;
   }
 
-  /** A change is written once all that happens at the same moment has happened: a wait that follows another is one. */
+  /** Publishes once all changes of an activation are made, so that back-to-back waits cost a single write. */
   async #publishChanges(): Promise<void> {
     for (;;) {
-      this.#publication.write(this.explain());
+      this.#publisher.write(this.explain());
       this.#isStale = false;
       await condition(() => this.#isStale);
     }
   }
 }
 
-/** Where an operation is on its way: at work, taking back what it did, or at its end. */
+/** An operation's phase: running, rolling back, or one of its three ends. */
 export type Phase = 'running' | 'undoing' | 'done' | 'failed' | 'aborted';
 
 export interface Situation {
@@ -345,10 +341,10 @@ export interface Situation {
   readonly question: Explanation['question'];
   readonly paused: Explanation['paused'];
   readonly noReturn: Explanation['noReturn'];
-  /** What is being undone, and why. */
+  /** The headline during the `undoing` phase. */
   readonly undoing: string;
   readonly waits: readonly Wait[];
-  /** True when something takes longer than it should. */
+  /** True if a wait is overdue. */
   readonly isLate: boolean;
 }
 
@@ -364,10 +360,10 @@ function headlineOf({ phase, question, paused, waits, undoing }: Situation): str
   if (paused) return `paused by ${pausedBy(paused)}`;
   if (phase === 'undoing') return undoing;
   if (waits.length > 0) return `waits for ${waits.map((wait) => wait.what).join(', ')}`;
-  return phase === 'running' ? 'at work' : phase;
+  return phase;
 }
 
-/** While it undoes there is nothing to pause or abort, but there may be something to decide. */
+/** The available controls. A rollback cannot be paused or aborted, but may have an open question. */
 function youCan({ phase, question, paused, noReturn }: Situation): string[] {
   if (hasEnded(phase)) return [];
   const decide = question?.choices.map((choice) => `decide ${choice}`) ?? [];

@@ -1,3 +1,7 @@
+/**
+ * Runs the steps of a plan. Each step creates one resource through the activity `<kind>.create`, after registering
+ * `<kind>.delete` as its undo. The handlers by kind are in `activities/index.ts` and `activities/zone.ts`.
+ */
 import { isCancellation, scheduleActivity, TemporalFailure } from '@temporalio/workflow';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import { ZonewrightError, type FailureType } from '../../domain/errors.ts';
@@ -16,7 +20,7 @@ import type { UndoEntry } from './undo.ts';
 
 type Ref = Readonly<Record<string, unknown>> & { readonly id: string };
 
-/** What a step is about to make, as a manifest keeps it: enough to describe and to undo it later. */
+/** A step that has started, as the manifest records it: enough to describe and undo it later. */
 export interface Begun {
   readonly step: string;
   readonly kind: Kind;
@@ -25,13 +29,13 @@ export interface Begun {
 }
 export type Made = Begun & { readonly ref: Ref };
 
-/** Where the steps of a plan are written down. */
+/** Records the steps of a plan, usually in the zone manifest. */
 export interface Ledger {
-  /** Returns once it is written that a step is begun: only then is anything asked for. */
+  /** Records that a step is starting. The step makes no request until this has returned. */
   readonly begin: (begun: Begun) => Promise<void>;
-  /** Called after each step, in the order in which they end; in the next write at the latest. */
+  /** Queues a finished step for the next write. */
   readonly note: (made: Made) => void;
-  /** Returns once all that was noted is written. */
+  /** Returns once everything queued is written. */
   readonly written: () => Promise<void>;
 }
 
@@ -40,27 +44,27 @@ export interface ApplyOptions {
   readonly refs?: Refs;
   /** Always undone at the end, also after success. */
   readonly temporary?: boolean;
-  /** Which making this is; raised by a caller that deliberately makes the steps anew. */
+  /** Part of the resources' identity. Raise it to create new resources instead of finding those of an earlier attempt. */
   readonly incarnation?: number;
-  /** Where it is written what is begun and made, for what outlives the operation. */
+  /** Where to record the steps, for resources that outlive the operation. */
   readonly ledger?: Ledger;
   /**
-   * For plans that grow with a zone: what is not begun when the history has grown long is left to a new run. That begins
-   * the operation anew, and each such plan passes by what was made before.
+   * For plans that grow with the zone: continue as new when the history gets long. The new run starts the operation's
+   * body from the top, and skips the steps that are finished.
    */
   readonly inRuns?: boolean;
 }
 
-/** What plans in runs have made before this run. */
+/** Outputs of the `inRuns` steps that earlier runs finished. */
 export const madeBefore = ({ left }: Operation): Refs =>
   new Map((left as { readonly made: readonly [string, Ref][] } | undefined)?.made);
 
-/** Why a step did not begin: the next run does it. */
+/** Thrown by a step that is postponed to the next run. */
 class LeftToNextRun extends Error {}
 
 /**
- * Does the steps of a plan, each as soon as those it needs are done. The first failure that is not overcome lets
- * what runs come to its end, starts nothing more, and is thrown.
+ * Runs each step as soon as its dependencies are done. After a failure that is not retried, running steps finish, no new
+ * step starts, and the failure is thrown.
  */
 export function applyPlan(
   operation: Operation,
@@ -94,7 +98,7 @@ async function applySteps(
     for (const step of layer) {
       const needs = local.find((one) => one.step === step)?.needs ?? [];
       const task = Promise.all(needs.map((name) => running.get(name))).then(async () => {
-        // Each run does something, however much it was left.
+        // Every run starts at least one step, so that the plan always makes progress.
         if (options.inRuns && begun > 0 && isLong()) throw new LeftToNextRun();
         begun += 1;
         refs.set(
@@ -102,7 +106,7 @@ async function applySteps(
           await applyStep(operation, step, step.undoneLast ? lowest : lowest + 1 + depth, refs, options),
         );
       });
-      task.catch(() => undefined); // looked at by allSettled below
+      task.catch(() => undefined); // handled by allSettled below
       running.set(step.step, task);
     }
   }
@@ -114,7 +118,7 @@ async function applySteps(
     if (rejected.length > 0) await goOn(operation, { made: [...refs] });
     return refs;
   }
-  // A bug comes first: it undoes nothing. Then what was decided, with which all later steps were refused.
+  // A bug takes precedence, because it must not cause a rollback. Next is the failure that ended the operation.
   throw reasons.find((reason) => !isFailure(reason)) ?? operation.ending ?? reasons[0];
 }
 
@@ -153,9 +157,9 @@ async function applyStep(
     operation.status.step(step, { state: 'running', summary });
     await options.ledger?.begin({ step, kind, owner: inputOf().owner, plan });
     try {
-      return await createAndSettle(operation, undo, planned);
+      return await createAndWait(operation, undo, planned);
     } catch (error) {
-      if (isCancellation(error) || !PAST_REPAIR.includes(failureType(error))) throw error;
+      if (isCancellation(error) || !UNRECOVERABLE.includes(failureType(error))) throw error;
       await scheduleActivity(
         `${kind}.delete`,
         [{ ...undo.input, lease: operation.lease }],
@@ -172,14 +176,14 @@ async function applyStep(
   return ref;
 }
 
-/** What failed so is not repaired: a retry makes a new one, after the old one is gone. */
-const PAST_REPAIR: readonly string[] = ['MachineFailed', 'Broken'] satisfies FailureType[];
+/** After these failures the resource is deleted, and a retry creates a new one. */
+const UNRECOVERABLE: readonly string[] = ['MachineFailed', 'Broken'] satisfies FailureType[];
 
-/** A machine that has not joined by then will not. */
+/** A machine that has not joined after this long never will. */
 const JOIN_GIVE_UP_MS = 30 * 60_000;
 
-/** Making and waiting are two activities: in between, an abort or a look at the state can happen. */
-async function createAndSettle(
+/** Creation and the wait for readiness are separate activities, so that the operation can be aborted between them. */
+async function createAndWait(
   operation: Operation,
   undo: UndoEntry,
   { summary, tags }: PlannedStep,

@@ -4,7 +4,7 @@ import { pagesOf, type PageName } from '../../domain/store/operation-text.ts';
 type Text = Omit<PageName, 'page'>;
 type Call<I, R> = (input: I, summary: string) => Promise<R>;
 
-/** Keeps a text in the zone store that grows with the zone. Returns how many pages it has. */
+/** Writes a text that may exceed a payload to the zone store, in pages. Returns the number of pages. */
 export async function writeText(name: Text, text: string, write: Call<PageWrite, unknown>): Promise<number> {
   const pages = pagesOf(text);
   const all = pages.map((one, page) =>
@@ -14,7 +14,7 @@ export async function writeText(name: Text, text: string, write: Call<PageWrite,
   return pages.length;
 }
 
-/** The text that was kept. */
+/** Reads a text that `writePagedText` wrote. */
 export async function readText(name: Text, pages: number, read: Call<PageName, string>): Promise<string> {
   const all = Array.from({ length: pages }, (_, page) =>
     read({ ...name, page }, `reading ${name.of} (${page + 1} of ${pages})`),

@@ -1,7 +1,7 @@
 /**
- * Hands the trace that an operation was started in to its activities and to its next run, and tells the worker when the run
- * has ended. It awaits nothing and draws nothing, so commands come in the same order with a trace and without: the
- * interceptors that Temporal has for OpenTelemetry do both.
+ * Propagates an operation's trace context to its activities and its next run, and tells the worker when the run ends.
+ * Unlike Temporal's OpenTelemetry interceptors, it awaits nothing and draws no random numbers, so the order of commands is
+ * the same with and without tracing.
  */
 import {
   ContinueAsNew,
@@ -12,13 +12,13 @@ import {
 } from '@temporalio/workflow';
 import { TRACE_HEADER, type TraceSinks } from '../../domain/tracing.ts';
 
-interface Sent {
+interface WithHeaders {
   readonly headers: Headers;
 }
 
 export const interceptors: WorkflowInterceptorsFactory = () => {
   let trace: Headers = {};
-  const handOn = <I extends Sent, R>(input: I, next: (input: I) => R): R =>
+  const propagate = <I extends WithHeaders, R>(input: I, next: (input: I) => R): R =>
     next({ ...input, headers: { ...input.headers, ...trace } });
   return {
     inbound: [
@@ -28,22 +28,22 @@ export const interceptors: WorkflowInterceptorsFactory = () => {
           if (sent === undefined) return next(input);
           trace = { [TRACE_HEADER]: sent };
           const result = next(input);
-          tellEnd(result, trace);
+          reportEnd(result, trace);
           return result;
         },
       },
     ],
-    outbound: [{ scheduleActivity: handOn, continueAsNew: handOn }],
+    outbound: [{ scheduleActivity: propagate, continueAsNew: propagate }],
   };
 };
 
-function tellEnd(result: Promise<unknown>, trace: Headers): void {
+function reportEnd(result: Promise<unknown>, trace: Headers): void {
   const { traces } = proxySinks<TraceSinks>();
   result.then(
     () => traces.ended(trace),
     (error: unknown) => {
       if (error instanceof ContinueAsNew) traces.ended(trace);
-      // After a bug the run goes on with the next attempt of its task.
+      // After a bug the run has not ended: its task is retried.
       else if (error instanceof TemporalFailure) traces.ended(trace, error.message);
     },
   );

@@ -1,3 +1,4 @@
+/** Rollback: the stack of registered undos, running them, and the sweep that verifies that no resource is left. */
 import {
   type ActivityOptions,
   ApplicationFailure,
@@ -11,50 +12,163 @@ import type { SweepScope } from '../../activities/cloud/aws/found.ts';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
 import type { SweepResult } from '../../activities/zone/sweep-queries.ts';
 import type { Lease } from '../../domain/lock/fence.ts';
-import { QUEUES } from '../../domain/queues.ts';
+import type { Part } from '../../domain/operations.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { scheduleRead } from './activities.ts';
 import type { OperationStatus } from './status.ts';
 import { wasNotTakenUp } from './failure-types.ts';
 import { askAboutUndo, type Asking, type Stuck } from './questions.ts';
 import { onQueue, queueOf } from './queues.ts';
 import { LOOK, UNDO } from './retries.ts';
 
-/** How to undo one step; registered before its do is scheduled, since a step that timed out may have taken effect. */
+/** How to undo one step. It is registered before the step is scheduled, since a step that times out may still take effect. */
 export interface UndoEntry {
   readonly kind: Kind;
-  /** With what its do returned, once it has: that is found also when somebody changed it since. */
+  /** Includes the step's result once that is known, so that the resource is found even if it was modified since. */
   input: HandlerInput;
-  /** Later layers are undone before earlier ones; entries of one layer at the same time. */
+  /** Higher layers are undone first. Entries of the same layer are undone concurrently. */
   readonly layer: number;
-  /** Always undone, also after success: builders, their network. */
+  /** Undone after success too, like an image builder and its network. */
   readonly temporary: boolean;
   readonly zone: string | undefined;
-  /** True while its do is asked for and has not answered; what it asked for may then appear later. */
+  /** True while the create activity has not returned. The resource may then still appear later. */
   unanswered?: boolean;
 }
 
-/** Whose undo it is: without the operation's lease on its zone nothing of the zone may be unmade. */
+/** The undo stack as it is saved for the next run. */
+export interface LeftUndos {
+  readonly entries: readonly UndoEntry[];
+  readonly parts?: readonly UndoneBy[];
+  readonly stays: readonly string[];
+  readonly others: readonly string[];
+  readonly areSummedUp?: boolean;
+}
+
+/** A step that a child operation ran, and the child operation that undoes it. */
+export interface UndoneBy {
+  readonly step: string;
+  readonly by: Part;
+}
+
+/** An operation's undo stack: what a rollback undoes, what is committed, and which resources belong to others. */
+export class Undos {
+  #entries: readonly UndoEntry[] = [];
+  #parts: readonly UndoneBy[] = [];
+  #stays: string[] = [];
+  #areSummedUp = false;
+  readonly #others = new Set<string>();
+  readonly #plans = new Set<Promise<unknown>>();
+
+  get entries(): readonly UndoEntry[] {
+    return this.#entries;
+  }
+
+  /** Undos of child operations, in the order of their registration. */
+  get parts(): readonly UndoneBy[] {
+    return this.#parts;
+  }
+
+  /** What is committed, as shown to the user: "web@4…6 have taken over". */
+  get stays(): readonly string[] {
+    return this.#stays;
+  }
+
+  /** True if everything is committed, so that an abort has nothing to undo. */
+  get areSettled(): boolean {
+    return this.#stays.length > 0 && this.#entries.length + this.#parts.length === 0;
+  }
+
+  /** True if finished steps were collapsed, so that the status no longer lists every committed resource. */
+  get areSummedUp(): boolean {
+    return this.#areSummedUp;
+  }
+
+  /** Ids of resources that are shared or belong to others. They are neither undone nor swept. */
+  get others(): ReadonlySet<string> {
+    return this.#others;
+  }
+
+  /** The lowest layer for a plan that starts now, so that its steps are undone before those of earlier plans. */
+  get nextLayer(): number {
+    return this.#entries.reduce((top, { layer }) => Math.max(top, layer), 0) + 1;
+  }
+
+  get left(): LeftUndos {
+    const parts = this.#parts.length === 0 ? {} : { parts: this.#parts };
+    const summed = this.#areSummedUp ? { areSummedUp: true } : {};
+    return { entries: this.#entries, ...parts, ...summed, stays: this.#stays, others: [...this.#others] };
+  }
+
+  recall({ entries, parts = [], stays, others, areSummedUp = false }: LeftUndos): void {
+    this.#areSummedUp = areSummedUp;
+    this.#entries = entries;
+    this.#parts = parts;
+    this.#stays.push(...stays);
+    for (const id of others) this.#others.add(id);
+  }
+
+  add(entry: UndoEntry): void {
+    this.#entries = [...this.#entries, entry];
+  }
+
+  addPart(part: UndoneBy): void {
+    this.#parts = [...this.#parts, part];
+  }
+
+  leave(id: string): void {
+    this.#others.add(id);
+  }
+
+  /** Commits the steps of one kind (default: all steps) by dropping their undos. */
+  keep(what: string, kind?: Kind): void {
+    const rest = kind === undefined ? [] : this.#entries.filter((entry) => entry.kind !== kind);
+    if (kind !== undefined && rest.length === this.#entries.length) return;
+    this.#entries = rest;
+    if (kind === undefined) this.#parts = [];
+    this.#stays.push(what);
+  }
+
+  /** Replaces the descriptions of what is committed with a single one. */
+  sumUp(what: string): void {
+    this.#stays = [what];
+    this.#areSummedUp = true;
+  }
+
+  /** Tracks a running plan, because a step may be undone only after its activity has closed. */
+  begin(plan: Promise<unknown>): void {
+    this.#plans.add(plan);
+    const ended = () => this.#plans.delete(plan);
+    plan.then(ended, ended);
+  }
+
+  /** Resolves once all running plans have ended. */
+  async plansEnded(): Promise<void> {
+    await Promise.allSettled(this.#plans);
+  }
+}
+
+/** The parts of an operation that an undo needs. Deleting a zone's resources requires the lease. */
 export interface Undoing {
   readonly status: OperationStatus;
   readonly lease: Lease;
 }
 
 /**
- * Runs the undos, later layers first, also under cancellation. Returns what could not be undone: that does not keep
- * the layers before it. A queue on which nobody works is waited for once.
+ * Runs the undos, highest layer first, even if the operation is cancelled. A failed undo does not stop the others, and is
+ * returned. A task queue without workers is waited for only once.
  */
 export async function unwind(
   entries: readonly UndoEntry[],
   operation: Undoing,
-  patience: ActivityOptions = UNDO,
+  options: ActivityOptions = UNDO,
 ): Promise<Stuck[]> {
   const stuck: Stuck[] = [];
-  const silent = new Set<string>();
+  const deadQueues = new Set<string>();
   const layers = Map.groupBy(entries, (entry) => entry.layer);
   await CancellationScope.nonCancellable(async () => {
     for (const layer of [...layers.keys()].toSorted((a, b) => b - a)) {
-      const ended = (layers.get(layer) ?? []).map((entry) => undoOne(entry, operation, silent, patience));
+      const ended = (layers.get(layer) ?? []).map((entry) => undoOne(entry, operation, deadQueues, options));
       stuck.push(...(await Promise.all(ended)).filter((one) => one !== undefined));
     }
   });
@@ -64,74 +178,74 @@ export async function unwind(
 async function undoOne(
   { kind, input, zone, unanswered }: UndoEntry,
   { status, lease }: Undoing,
-  silent: Set<string>,
-  patience: ActivityOptions,
+  deadQueues: Set<string>,
+  options: ActivityOptions,
 ): Promise<Stuck | undefined> {
   const { step } = input.owner;
   const taskQueue = queueOf(kind, zone);
   status.step(step, { state: 'undoing' });
   try {
-    if (silent.has(taskQueue)) throw nobodyWorks(taskQueue);
+    if (deadQueues.has(taskQueue)) throw noWorkerFailure(taskQueue);
     const undo = { ...input, ...(unanswered ? { mayAppear: true } : {}), lease };
     await scheduleActivity<void>(
       `${kind}.delete`,
       [undo],
-      onQueue(taskQueue, { ...patience, summary: `undoing ${step}` }),
+      onQueue(taskQueue, { ...options, summary: `undoing ${step}` }),
     );
     status.step(step, { state: 'undone' });
     return undefined;
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
-    if (wasNotTakenUp(error)) silent.add(taskQueue);
-    const because = reasonOf(silent.has(taskQueue) ? nobodyWorks(taskQueue) : error);
+    if (wasNotTakenUp(error)) deadQueues.add(taskQueue);
+    const because = reasonOf(deadQueues.has(taskQueue) ? noWorkerFailure(taskQueue) : error);
     log.error('Cannot undo step', { step, error });
     status.step(step, { state: 'left', error: because });
     return { step, because };
   }
 }
 
-const nobodyWorks = (taskQueue: string): ApplicationFailure =>
-  ApplicationFailure.nonRetryable(`no worker takes anything from "${taskQueue}"`, 'CloudUnavailable');
+const noWorkerFailure = (taskQueue: string): ApplicationFailure =>
+  ApplicationFailure.nonRetryable(`no worker is polling task queue "${taskQueue}"`, 'CloudUnavailable');
 
-/** Where workers may come back, as they do after their machine was repaired. */
-const PATIENT: ActivityOptions = { ...UNDO, scheduleToStartTimeout: '1 hour' };
-/** An undo that takes longer than this is one that people should know of. */
+/** For the answer `wait`: gives workers an hour to come back, for example after their machine is repaired. */
+const WAIT_FOR_WORKERS: ActivityOptions = { ...UNDO, scheduleToStartTimeout: '1 hour' };
+/** A rollback that takes longer than this shows as `blocked`. */
 const SLOW_MS = 10 * 60_000;
 
-/** Unwinds, and asks what shall become of what is left until nothing is, or it is to be left. */
+/** Runs the undos, and asks about failed ones until all succeed or the user leaves them. */
 export async function unwindOrAsk(
   entries: readonly UndoEntry[],
   operation: Undoing & Asking,
 ): Promise<readonly Stuck[]> {
   let left = entries;
-  for (let patience = UNDO; ;) {
+  for (let options = UNDO; ;) {
     const stuck = await operation.status.expecting(SLOW_MS, 'undoing what was done', () =>
-      unwind(left, operation, patience),
+      unwind(left, operation, options),
     );
     const choice = stuck.length === 0 ? 'leave' : await askAboutUndo(operation, stuck);
     if (choice === 'leave') return stuck;
-    patience = choice === 'wait' ? PATIENT : UNDO;
+    options = choice === 'wait' ? WAIT_FOR_WORKERS : UNDO;
     left = left.filter(({ input }) => stuck.some(({ step }) => step === input.owner.step));
   }
 }
 
-/** After so many looks that are not clean, a person has to look. */
-const MAX_LOOKS = 4;
+/** After this many sweeps that find leftovers, they are reported to the user. */
+const MAX_SWEEPS = 4;
 
 export interface SweepOptions {
-  /** Ids of what shall stay, and of what others put there under our tags. */
+  /** Ids to ignore: committed resources, and resources of others that carry our tags. */
   readonly kept: ReadonlySet<string>;
-  /** How to undo what a step made late. What no step of these made is reported, never deleted: tags can be planted. */
+  /** Undos for resources that appear late. Anything else is only reported, never deleted, because tags can be forged. */
   readonly undos: readonly UndoEntry[];
-  /** The only kinds that the scope can hold; all without it. */
+  /** The kinds to search (default: all). */
   readonly kinds?: readonly Kind[];
-  /** The only steps whose work is meant, where `kept` cannot name all that stays. */
+  /** Search only for the resources of these steps. Used when `kept` cannot list everything that is committed. */
   readonly of?: readonly string[] | undefined;
 }
 
 /**
- * Proves that nothing of the scope is left but what is kept: looked for twice, the second time after every request that
- * may still be under way has taken effect or died. What a step made late is undone, and looked for again.
+ * Verifies that only kept resources remain in the scope, and returns any others. It needs two clean sweeps, far enough
+ * apart for every in-flight request to take effect or time out. Resources that appear late are undone first.
  */
 export async function sweep(
   scope: SweepScope,
@@ -139,25 +253,24 @@ export async function sweep(
   operation: Undoing,
 ): Promise<string[]> {
   return CancellationScope.nonCancellable(async () => {
-    const options = { ...LOOK, taskQueue: QUEUES.aws };
     let clean = 0;
     let found: SweepResult = { left: [], againAfterMs: 0 };
     try {
-      for (let round = 1; clean < 2 && (round <= MAX_LOOKS || clean > 0); round++) {
-        const summary = `looking for leftovers (${round})`;
-        const look = { scope, kept: [...kept], steps: of, ...(kinds === undefined ? {} : { kinds }) };
-        found = await scheduleActivity<SweepResult>('sweep', [look], { ...options, summary });
+      for (let round = 1; clean < 2 && (round <= MAX_SWEEPS || clean > 0); round++) {
+        const summary = `checking for leftovers (${round})`;
+        const request = { scope, kept: [...kept], steps: of, ...(kinds === undefined ? {} : { kinds }) };
+        found = await scheduleRead.sweep(request, { ...LOOK, summary });
         clean = found.left.length === 0 ? clean + 1 : 0;
         const steps = new Set(found.left.map(({ step }) => step));
         await unwind(
           undos.filter(({ input }) => steps.has(input.owner.step)),
           operation,
         );
-        if (clean < 2) await sleep(found.againAfterMs, { summary: 'letting late requests land' });
+        if (clean < 2) await sleep(found.againAfterMs, { summary: 'waiting for in-flight AWS requests' });
       }
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
-      return [`unknown, since it cannot be looked up (${reasonOf(error)})`];
+      return [`unknown, because the search failed (${reasonOf(error)})`];
     }
     return found.left.map(({ kind, id }) => `${kind} ${id}`);
   });

@@ -6,8 +6,7 @@ import { isSame } from '../../domain/same.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesKeeper } from './record.ts';
-import { retire } from './retire.ts';
-import { grow, type RollResult } from './roll.ts';
+import { grow, retire, type RollResult } from './roll.ts';
 import { adjustmentStep, growthStep, placementSteps } from './steps.ts';
 import { announced, reached } from './waits.ts';
 
@@ -63,7 +62,7 @@ async function commit(operation: Operation, plan: Adjustment, recorder: Services
   await operation.pastReturn(`${service} matches its spec`, async () => {
     const what = { service, stopped: [], stays: runs.generation, minAvailable };
     const summary = `setting the disruption budget of ${service} to ${minAvailable} available`;
-    await operation.act('service.settle', what, summary, zone);
+    await operation.mutate['service.settle'](what, summary, zone);
     await recorder.settled({ ...plan, next: { ...runs, count } });
   });
 }

@@ -15,7 +15,7 @@ import { inlineServices } from '../../domain/operations/deprecated-inputs.ts';
 import { changedBy, type ApplyOutline, type Removal } from '../../domain/services/plan/apply.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import { scheduleAct } from '../runtime/activities.ts';
+import { scheduleMutation } from '../runtime/activities.ts';
 import { approve } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { outlined, partAt } from '../runtime/plan.ts';
@@ -25,8 +25,7 @@ import { goOn } from '../runtime/continue-as-new.ts';
 import { inBatches, recordedOf } from '../manifest/services.ts';
 import { adjustService } from './adjust.ts';
 import { servicesKeeper, type ServicesKeeper } from './record.ts';
-import { ended } from './retire.ts';
-import { rollService, type RollResult } from './roll.ts';
+import { ended, rollService, type RollResult } from './roll.ts';
 import { correctRecord, withoutStatus, refuseAutoscalers } from './rolling-service-update.ts';
 import { drained, thawed, type ServiceWait } from './waits.ts';
 
@@ -81,7 +80,7 @@ async function storeInlineServices(operation: Operation, { bucket }: Input, raw:
   const inline = inlineServices(raw);
   if (inline === undefined) return;
   const options = { ...LOOK, summary: 'storing the services given in the input' };
-  await scheduleAct('services.store', { bucket, text: inline.text }, operation, options);
+  await scheduleMutation['services.store']({ bucket, text: inline.text }, operation, options);
 }
 
 const itemsOf = ({ rolls, adjustments, gone }: ApplyOutline, { prune }: Input): [List, number][] => [
@@ -93,11 +92,11 @@ const itemsOf = ({ rolls, adjustments, gone }: ApplyOutline, { prune }: Input): 
 /** Describes the running services, makes the plan and gets it approved. */
 async function planAndApprove(operation: Operation, input: Input): Promise<Checkpoint> {
   const { zone, bucket, services, only, changes } = input;
-  const all = await operation.look('services.names', { bucket, zone, services }, 'listing the services');
+  const all = await operation.read['services.names']({ bucket, zone, services }, 'listing the services');
   const names = only === undefined ? all : all.filter((name) => only.includes(name));
   const running = await inBatches(names, (batch) => {
     const summary = `describing ${batch.join(', ')}`.slice(0, 200);
-    return operation.look('services.look', { services: batch }, summary, zone);
+    return operation.read['services.look']({ services: batch }, summary, zone);
   });
   for (const [service, found] of Object.entries(running)) refuseAutoscalers(service, found);
   const recorded = await recordedOf(operation, input, names);
@@ -133,7 +132,7 @@ async function applyItem(
 ): Promise<RollResult[]> {
   const service = outline[list][at] ?? '';
   const [found, recorded] = await Promise.all([
-    operation.look('service.look', { service }, `describing ${service}`, input.zone),
+    operation.read['service.look']({ service }, `describing ${service}`, input.zone),
     recordedOf(operation, input, [service]),
   ]);
   const recorder = servicesKeeper(operation, input, recorded);
@@ -174,13 +173,12 @@ async function removeService(
   const text = generations.map((one) => instancesText(service, one)).join(', ');
   await operation.asStep(`remove ${service}`, async () => {
     await thawed(operation, target);
-    await operation.act('service.undefine', { service }, `removing ${service} from the routers`, zone);
+    await operation.mutate['service.undefine']({ service }, `removing ${service} from the routers`, zone);
     await drained(operation, target, generations, drainSeconds);
-    await operation.act('service.stop', { service }, `stopping ${text}`, zone);
+    await operation.mutate['service.stop']({ service }, `stopping ${text}`, zone);
     await ended(operation, target, generations);
     const stopped = generations.map(({ generation }) => generation);
-    await operation.act(
-      'service.settle',
+    await operation.mutate['service.settle'](
       { service, stopped },
       `deleting the remaining objects of ${service}`,
       zone,

@@ -10,7 +10,7 @@ import {
 } from '../../domain/services/state/record.ts';
 import type { RollPlan } from '../../domain/services/plan/roll.ts';
 import { isSame } from '../../domain/same.ts';
-import { scheduleAct, scheduleLook } from '../runtime/activities.ts';
+import { scheduleMutation, scheduleRead } from '../runtime/activities.ts';
 import { needsTurn } from '../runtime/early-approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { LOOK, WRITE } from '../runtime/retries.ts';
@@ -59,7 +59,7 @@ export function servicesKeeper(
     needsTurn(operation);
     // The record must match what runs, even if the operation is paused, aborted or not approved yet.
     await CancellationScope.nonCancellable(() =>
-      scheduleAct('services.note', { bucket, zone, at, services: entries, ...revised }, operation, {
+      scheduleMutation['services.note']({ bucket, zone, at, services: entries, ...revised }, operation, {
         ...WRITE,
         summary,
       }),
@@ -77,7 +77,7 @@ export function servicesKeeper(
   operation.afterFailure(async () => {
     for (const [service, plan] of open) {
       const summary = `describing ${service}`;
-      const found = await scheduleLook('service.look', { service }, { ...LOOK, summary }, zone);
+      const found = await scheduleRead['service.look']({ service }, { ...LOOK, summary }, zone);
       const { generations, definition } = found;
       const isThere = generations.some(({ generation }) => generation === plan?.next.generation);
       const details = plan && isThere ? detailsDuringRoll(plan) : recorded[service];

@@ -1,3 +1,4 @@
+/** Rolls a service: starts new instances, retires old ones, and checks the result. `rolling-service-update.ts` lists the steps. */
 import { patched } from '@temporalio/workflow';
 import type { FoundService } from '../../activities/service/describe.ts';
 import { moment } from '../../domain/text/time.ts';
@@ -14,9 +15,8 @@ import { declined } from '../runtime/questions.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesKeeper } from './record.ts';
-import { retire, without } from './retire.ts';
-import { generationSteps, growthStep } from './steps.ts';
-import { announced, waiting, type ServiceWait } from './waits.ts';
+import { generationSteps, growthStep, shrinkSteps, withdrawalSteps, type Going } from './steps.ts';
+import { announced, drained, waiting, type ServiceWait } from './waits.ts';
 
 export interface RollResult {
   readonly service: string;
@@ -79,7 +79,7 @@ async function replace(
       from = one.start;
       return;
     }
-    const staying = without(generations, one.stop);
+    const staying = withoutInstances(generations, one.stop);
     // When stopping in several moves, do not wait for old instances that are unhealthy.
     const keep = plan.moves ? Math.min(least, registeredCount(staying)) : least;
     const retirement = { going: one.stop, keep, drainSeconds, found: generations, move };
@@ -111,8 +111,7 @@ export async function grow(
   for (const count of batches) {
     const batch = { service, generation, first, count };
     const text = instancesText(service, batch);
-    await operation.waitFor(
-      'service.grow',
+    await operation.waitFor['service.grow'](
       { ...batch, health },
       { ...waiting(target, `${text} to run and be healthy`), summary: `starting ${text}` },
     );
@@ -152,6 +151,80 @@ async function start(
   return generations;
 }
 
+interface Retirement {
+  /** The instances to stop: whole generations, or the highest-numbered instances of one. */
+  readonly going: readonly Generation[];
+  /** How many other instances must be registered before these are deregistered. */
+  readonly keep: number;
+  readonly drainSeconds: number;
+  /** The last known state of all generations. */
+  readonly found: FoundService['generations'];
+  /** Number of the move, if the roll has several. */
+  readonly move?: number | undefined;
+}
+
+/**
+ * Deregisters instances, drains them, and stops them once no router can reach them.
+ *
+ * @returns the routers whose connections were still open at the drain timeout
+ */
+export async function retire(
+  operation: Operation,
+  target: ServiceWait,
+  { going, keep, drainSeconds, found, move }: Retirement,
+): Promise<readonly string[]> {
+  const { service } = target;
+  const text = going.map((one) => instancesText(service, one)).join(', ');
+  const cut = await operation.asStep(`withdraw and drain ${text}`, async () => {
+    await applyPlan(operation, withdrawalSteps(target, statusOf(going, found), keep, move));
+    return drained(operation, target, going, drainSeconds);
+  });
+  await operation.asStep(`stop ${text}`, async () => {
+    await applyPlan(operation, shrinkSteps(target, statusOf(going, found), move));
+  });
+  return cut;
+}
+
+/** Waits until stopped instances have terminated. */
+export async function ended(
+  operation: Operation,
+  target: ServiceWait,
+  going: readonly Generation[],
+): Promise<void> {
+  const { service } = target;
+  const waits = going.map((one) =>
+    operation.waitFor['service.stopped'](
+      { service, ...one },
+      waiting(target, `${instancesText(service, one)} to terminate`),
+    ),
+  );
+  await Promise.all(waits);
+}
+
+/** The state of the generations after the given instances have stopped. */
+function withoutInstances(
+  found: FoundService['generations'],
+  going: readonly Generation[],
+): FoundService['generations'] {
+  const gone = new Map(statusOf(going, found).map((one) => [one.generation, one]));
+  return found.map((one) => {
+    const { count = 0, announced = 0, up = 0 } = gone.get(one.generation) ?? {};
+    return { ...one, count: one.count - count, announced: one.announced - announced, up: one.up - up };
+  });
+}
+
+/** The state of the instances to stop. If only part of a generation stops, its unhealthy instances are assumed to be in that part. */
+const statusOf = (going: readonly Generation[], found: FoundService['generations']): Going[] =>
+  going.map((one) => {
+    const {
+      count = 0,
+      announced = 0,
+      up = 0,
+    } = found.find(({ generation }) => generation === one.generation) ?? {};
+    const stay = Math.max(0, count - one.count);
+    return { ...one, announced: Math.max(0, announced - stay), up: Math.max(0, up - stay) };
+  });
+
 /** Checks that the new instances stay healthy for the soak time. A rollback is still possible meanwhile. */
 async function soak(operation: Operation, plan: RollPlan): Promise<void> {
   const { service, next, shape, soakSeconds } = plan;
@@ -160,7 +233,7 @@ async function soak(operation: Operation, plan: RollPlan): Promise<void> {
   const until = new Date(Date.now() + soakSeconds * 1_000).toISOString();
   const instances = { service, ...next, until, health: shape.health };
   await operation.asStep(`watch ${text}`, () =>
-    operation.waitFor('service.steady', instances, {
+    operation.waitFor['service.steady'](instances, {
       ...waiting(plan, `${text} to stay healthy until ${moment(until)}`, soakSeconds * 1_000),
       summary: `watching ${text} until ${moment(until)}`,
     }),
@@ -172,11 +245,11 @@ async function commit(operation: Operation, plan: RollPlan, recorder: ServicesKe
   const { zone, service, next, old, budget, moves } = plan;
   await operation.pastReturn(`${instancesText(service, next)} have taken over`, async () => {
     const stopped = old.map(({ generation }) => generation);
-    // After a roll in several moves, also clear the new generation's notes about those moves.
+    // After a roll in several moves, also clear the annotations that those moves left on the new generation.
     const stays = moves ? { stays: next.generation } : {};
     const what = { service, stopped, minAvailable: budget.after, ...stays };
     const settled = operation.asStep(`settle ${service}`, () =>
-      operation.act('service.settle', what, `deleting the stopped generations of ${service}`, zone),
+      operation.mutate['service.settle'](what, `deleting the stopped generations of ${service}`, zone),
     );
     await inParallel(settled, recorder.settled(plan));
   });
@@ -208,7 +281,8 @@ async function checkMetricGate(operation: Operation, plan: RollPlan): Promise<vo
   const { gate } = plan;
   if (gate === undefined) return;
   const what = `${gate.query} to be ${boundText(gate)}`;
-  const ask = (query: string) => operation.within('service.gate', { ...gate, query }, waiting(plan, what));
+  const ask = (query: string) =>
+    operation.waitOrThrow['service.gate']({ ...gate, query }, waiting(plan, what));
   await operation.gate();
   await operation.orDecide(what, () => askIgnoringNaN(gate, ask), 'MachineFailed');
 }

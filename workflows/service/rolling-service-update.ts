@@ -37,8 +37,8 @@ export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
     if (input.queued) await approve(operation, queuedChangeHash(zone, input), what);
     const named = { bucket, zone, services: [service] };
     const [zoneState, found] = await inParallel(
-      operation.look('services.ground', named, `reading the services record of ${zone}`),
-      operation.look('service.look', { service }, `describing ${service}`, zone),
+      operation.read['services.ground'](named, `reading the services record of ${zone}`),
+      operation.read['service.look']({ service }, `describing ${service}`, zone),
     );
     refuseAutoscalers(service, found);
     const recorder = servicesKeeper(operation, input, zoneState.recorded);

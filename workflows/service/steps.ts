@@ -1,3 +1,15 @@
+/** The plan steps of a roll or an adjustment. Each links to the resource handler that performs and undoes it. */
+import type {
+  serviceDefinitionHandler,
+  servicePlacementHandler,
+} from '../../activities/service/definition-handlers.ts';
+import type { disruptionBudgetHandler } from '../../activities/service/disruption-budget-handler.ts';
+import type {
+  serviceGenerationHandler,
+  serviceGrowthHandler,
+  serviceShrinkHandler,
+  serviceWithdrawalHandler,
+} from '../../activities/service/rollout-handlers.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import { nodesText } from '../../domain/services/plan/placement.ts';
@@ -7,11 +19,11 @@ import type { Generation } from '../../domain/services/state/record.ts';
 import { isSame } from '../../domain/same.ts';
 
 const budgetStep = (service: string) => `services/${service}/budget`;
-/** What comes or goes in several moves has a step for each. */
+/** A roll in several moves has a separate step for each move. */
 const inMove = (step: string, move: number | undefined) => (move === undefined ? step : `${step}-${move}`);
 const generationStep = (service: string, generation: number) => `services/${service}/g${generation}`;
 
-/** Lets a service run on the nodes that its plan names; nothing where it stays on those that it has. */
+/** Allows the service on the planned nodes; no step if they are unchanged. See {@link servicePlacementHandler}. */
 export const placementSteps = ({
   zone,
   service,
@@ -25,29 +37,30 @@ export const placementSteps = ({
           step: `services/${service}/placement`,
           kind: 'service-placement',
           name: `${zone}-${service}`,
-          summary: `letting ${service} run on ${nodesText(placement)}`.slice(0, 200),
+          summary: `placing ${service} on ${nodesText(placement)}`.slice(0, 200),
           plan: { service, placement, ...(placedAt ? { before: placedAt } : {}) },
           undoneLast: true,
         },
       ];
 
 /**
- * Budget, nodes and generation at the same time, for none of them has instances yet; then the definition, where it
- * changes. Undone the other way round: a service that is not to be is unknown to routers before its instances go.
+ * Budget, placement and generation run concurrently, since the generation has no instances yet. The definition follows
+ * if it changes. The undo runs in reverse, so routers forget a new service before its instances stop.
+ * See {@link disruptionBudgetHandler}, {@link serviceGenerationHandler} and {@link serviceDefinitionHandler}.
  *
- * @param kept announced instances of old generations: as many must be there before new ones are taken back
+ * @param kept how many old instances must be registered before a rollback removes the new ones
  */
 export function generationSteps(plan: RollPlan, kept: number): PlannedStep[] {
   const { service, object, next, budget, definition, definedAs, drainSeconds } = plan;
   const { generation, version, first, count } = next;
   const name = `${plan.zone}-${service}`;
-  const isReachedSo = isSame(definition, definedAs);
+  const isDefinitionUnchanged = isSame(definition, definedAs);
   return [
     {
       step: budgetStep(service),
       kind: 'disruption-budget',
       name,
-      summary: `letting evictions leave ${budget.during} of ${service}`,
+      summary: `setting the disruption budget of ${service} to ${budget.during} available`,
       plan: { service, minAvailable: budget.during },
       undoneLast: true,
     },
@@ -64,16 +77,16 @@ export function generationSteps(plan: RollPlan, kept: number): PlannedStep[] {
         first,
         count,
         drainSeconds,
-        object: structuredCloneOf(object),
+        object: jsonClone(object),
         keep: kept,
       },
     },
-    ...(isReachedSo
+    ...(isDefinitionUnchanged
       ? []
       : [
           {
             ...definitionStep(name, { service, definition, definedAs }),
-            summary: `defining how ${service} is reached`,
+            summary: `writing the service definition of ${service}`,
             after: [generationStep(service, generation)],
           },
         ]),
@@ -95,26 +108,28 @@ const definitionStep = (
     plan: { service, definition: mutable(definition), ...(definedAs ? { before: mutable(definedAs) } : {}) },
   }) as const;
 
-const structuredCloneOf = (value: unknown) => JSON.parse(JSON.stringify(value)) as Record<string, never>;
+const jsonClone = (value: unknown) => JSON.parse(JSON.stringify(value)) as Record<string, never>;
 const mutable = <T extends { readonly publicNames: readonly string[] }>(definition: T) => ({
   ...definition,
   publicNames: [...definition.publicNames],
 });
 
-/** Instances that shall go, and how they are. */
+/** Instances to stop, and how many of them are registered and running. */
 export interface Going extends Generation {
   readonly announced: number;
   readonly up: number;
 }
 
-type Where = { readonly zone: string; readonly service: string };
+type ServiceInZone = { readonly zone: string; readonly service: string };
 
 /**
- * @param keep announced instances beside them without which nothing is withdrawn
- * @param move which of several it is
+ * Deregisters instances from service discovery. See {@link serviceWithdrawalHandler}.
+ *
+ * @param keep how many other instances must be registered first
+ * @param move number of the move, if the roll has several
  */
 export const withdrawalSteps = (
-  { zone, service }: Where,
+  { zone, service }: ServiceInZone,
   going: readonly Going[],
   keep: number,
   move?: number,
@@ -123,12 +138,13 @@ export const withdrawalSteps = (
     step: inMove(`${generationStep(service, generation)}/withdrawal`, move),
     kind: 'service-withdrawal',
     name: `${zone}-${service}`,
-    summary: `withdrawing ${instancesText(service, { first, count })}`,
+    summary: `deregistering ${instancesText(service, { first, count })}`,
     plan: { service, generation, first, count, keep, announced },
   }));
 
+/** Stops instances. See {@link serviceShrinkHandler}. */
 export const shrinkSteps = (
-  { zone, service }: Where,
+  { zone, service }: ServiceInZone,
   going: readonly Going[],
   move?: number,
 ): PlannedStep[] =>
@@ -140,7 +156,11 @@ export const shrinkSteps = (
     plan: { service, generation, first, count, up },
   }));
 
-/** @param keep announced instances that must be there before the new ones are taken back */
+/**
+ * Prepares more instances of an existing generation. See {@link serviceGrowthHandler}.
+ *
+ * @param keep how many other instances must be registered before a rollback removes these
+ */
 export const growthStep = (
   { zone, service, spec }: Adjustment | RollPlan,
   { generation, first, count }: Generation,
@@ -154,7 +174,8 @@ export const growthStep = (
   plan: { service, generation, first, count, keep, drainSeconds: spec.drain_seconds },
 });
 
+/** Updates the service definition. See {@link serviceDefinitionHandler}. */
 export const adjustmentStep = (adjustment: Adjustment): PlannedStep => ({
   ...definitionStep(`${adjustment.zone}-${adjustment.service}`, adjustment),
-  summary: `changing how ${adjustment.service} is reached`,
+  summary: `updating the service definition of ${adjustment.service}`,
 });

@@ -26,8 +26,7 @@ export const waiting = ({ zone, options }: ServiceWait, what: string, extraMs = 
  * the fault is assumed to be in discovery: routers keep their routes, and a roll pauses until an instance registers.
  */
 export const thawed = (operation: Operation, target: ServiceWait): Promise<FoundService> =>
-  operation.waitFor(
-    'service.thawed',
+  operation.waitFor['service.thawed'](
     { service: target.service },
     {
       ...waiting(
@@ -62,7 +61,7 @@ export function announced(
   const what = `${instancesText(instances.service, instances)} to be registered and known to every router`;
   const args = { ...instances, atLeast };
   return retryWhileFrozen(operation, target, () =>
-    operation.waitFor('service.announced', args, waiting(target, what)),
+    operation.waitFor['service.announced'](args, waiting(target, what)),
   );
 }
 
@@ -71,7 +70,7 @@ export function reached(operation: Operation, target: ServiceWait): Promise<Rout
   const { service } = target;
   const what = `every router to load the definition of ${service}`;
   return retryWhileFrozen(operation, target, () =>
-    operation.waitFor('service.reached', { service }, waiting(target, what)),
+    operation.waitFor['service.reached']({ service }, waiting(target, what)),
   );
 }
 
@@ -89,8 +88,7 @@ export async function drained(
   const { service } = target;
   const text = going.map((one) => instancesText(service, one)).join(', ');
   const { cut } = await retryWhileFrozen(operation, target, () =>
-    operation.waitFor(
-      'service.drained',
+    operation.waitFor['service.drained'](
       { service, going: going.map(({ first, count }) => ({ first, count })), drainSeconds },
       {
         ...waiting(

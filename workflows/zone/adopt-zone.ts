@@ -26,8 +26,7 @@ export interface AdoptZoneResult {
 
 export const adoptZone = (raw: unknown): Promise<AdoptZoneResult> =>
   runOperation(operations.AdoptZone, raw, async (operation, { zone, environment, remove }) => {
-    const found = await operation.look(
-      'zone.found',
+    const found = await operation.read['zone.found'](
       { zone, environment, remove },
       `reading the state of ${zone}`,
     );
@@ -37,13 +36,11 @@ export const adoptZone = (raw: unknown): Promise<AdoptZoneResult> =>
     const left =
       strays.length === 0
         ? []
-        : await operation.act(
-            'sweep.remove',
+        : await operation.mutate['sweep.remove'](
             sweep,
             `deleting resources that are not in the manifest of ${zone}`,
           );
-    const revived = await operation.act(
-      'zone.revive',
+    const revived = await operation.mutate['zone.revive'](
       { zone, environment },
       `restarting the watch and the schedules of ${zone}`,
     );

@@ -22,8 +22,7 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
     const all: Difference[] = [];
     let compared = 0;
     for (let from: number | undefined = 0; from !== undefined;) {
-      const page: DriftPage = await operation.look(
-        'parts.drift',
+      const page: DriftPage = await operation.read['parts.drift'](
         { zone, from },
         `comparing resources, starting at number ${from + 1}`,
       );
@@ -31,8 +30,7 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
       compared += page.compared;
       from = page.next;
     }
-    const { strays } = await operation.look(
-      'zone.found',
+    const { strays } = await operation.read['zone.found'](
       { zone, environment, remove: false },
       'listing the resources tagged for the zone',
     );

@@ -89,7 +89,7 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
   if (selfReplace !== undefined) {
     const watched = { zone, selfReplace, approvedBy: input.actor };
     await operation.pastReturn(`${zone} is active`, () =>
-      operation.mustAct('zone.watched', watched, 'starting the zone watch'),
+      operation.mutateNonCancellable['zone.watched'](watched, 'starting the zone watch'),
     );
   }
   const borders = publicAddresses(plan, refs);
@@ -106,7 +106,7 @@ const mustBeWritable = async (operation: Operation, { bucket, zone }: ZonePlan):
   const summary = `checking write access to "${name.key}"`;
   await operation.asStep(
     'checks/manifest',
-    () => operation.look('manifest.writable', name, summary),
+    () => operation.read['manifest.writable'](name, summary),
     summary,
   );
 };
@@ -116,7 +116,7 @@ async function refuseOtherAccount(operation: Operation, plan: ZonePlan): Promise
   const summary = 'checking the AWS account';
   const { accountId } = await operation.asStep(
     'checks/account',
-    () => operation.look('account.identity', {}, summary),
+    () => operation.read['account.identity']({}, summary),
     summary,
   );
   if (accountId === plan.accountId) return;
@@ -152,8 +152,7 @@ const publicAddresses = ({ gates }: ZonePlan, refs: Refs): string[] =>
 async function waitForDelegation(operation: Operation, plan: ZonePlan, refs: Refs): Promise<void> {
   for (const gate of plan.gates.filter((one): one is DelegationGate => one.gate === 'delegation')) {
     const nameServers = mustRef(refs, gate.nameServersOf, 'nameServers');
-    await operation.waitFor(
-      'dns.delegated',
+    await operation.waitFor['dns.delegated'](
       { domain: gate.domain, nameServers },
       {
         ...(gate.byHand
@@ -180,20 +179,20 @@ async function checkZoneHealth(operation: Operation, plan: ZonePlan, refs: Refs)
   });
   const until = (what: string) => ({ what, zone });
   await operation.together(
-    () => operation.waitFor('etcd.health', { members }, until('etcd to pass a write and read check')),
-    () => operation.waitFor('apiserver.ready', {}, until('the API server to be ready')),
-    () => operation.waitFor('components.ready', {}, until('controller-manager and scheduler')),
-    () => operation.waitFor('discovery.loaded', { revision: 0 }, until('the router to answer')),
+    () => operation.waitFor['etcd.health']({ members }, until('etcd to pass a write and read check')),
+    () => operation.waitFor['apiserver.ready']({}, until('the API server to be ready')),
+    () => operation.waitFor['components.ready']({}, until('controller-manager and scheduler')),
+    () => operation.waitFor['discovery.loaded']({ revision: 0 }, until('the router to answer')),
     ...nodes.map(
-      (node) => () => operation.waitFor('node.ready', node, until(`node ${node.node} to be ready`)),
+      (node) => () => operation.waitFor['node.ready'](node, until(`node ${node.node} to be ready`)),
     ),
   );
   // Before the test pod, so that it runs under the zone's own network policies.
   await applyInitialResources(operation, plan);
   const names = Object.keys(gate?.publicNames ?? {});
   const probe = { name: `health-${hash.slice(0, 8)}`, names };
-  const answered = await operation.waitFor('pod.answers', probe, { what: 'a pod to answer', zone });
-  await operation.act('pod.remove', { name: probe.name }, 'deleting the test pod', zone);
+  const answered = await operation.waitFor['pod.answers'](probe, { what: 'a pod to answer', zone });
+  await operation.mutate['pod.remove']({ name: probe.name }, 'deleting the test pod', zone);
   return answered;
 }
 
@@ -205,14 +204,14 @@ async function applyInitialResources(operation: Operation, plan: ZonePlan): Prom
     const byReference = async (count: number) => {
       for (let stage = 0; stage < count; stage++) {
         const ref = { bucket, digest, stage };
-        const { awaited } = await operation.act('resources.apply', ref, `applying ${name}`, zone);
-        if (awaited > 0) await operation.waitFor('resources.ready', ref, until);
+        const { awaited } = await operation.mutate['resources.apply'](ref, `applying ${name}`, zone);
+        if (awaited > 0) await operation.waitFor['resources.ready'](ref, until);
       }
     };
     // For a border of 0.2.0, and for histories of that release: the objects are passed in payloads.
     const inline = async () => {
       const objects = await applyInline(operation, { zone, bucket, name, digest });
-      if (objects.length > 0) await operation.waitFor('objects.ready', { objects }, until);
+      if (objects.length > 0) await operation.waitFor['objects.ready']({ objects }, until);
     };
     const body = stages === undefined ? inline : () => byReference(stages);
     await operation.asStep(`resources/${name}`, body, `applying ${name}`);
@@ -226,13 +225,11 @@ async function applyInline(
 ): Promise<ObjectRef[]> {
   const awaited: ObjectRef[] = [];
   for (let from: number | undefined = 0; from !== undefined;) {
-    const page: { namespace: string; objects: readonly string[]; next?: number } = await operation.look(
-      'resources.page',
-      { bucket, digest, from },
-      `reading ${name}`,
-    );
+    const page: { namespace: string; objects: readonly string[]; next?: number } = await operation.read[
+      'resources.page'
+    ]({ bucket, digest, from }, `reading ${name}`);
     const { next, ...objects } = page;
-    awaited.push(...(await operation.act('objects.apply', objects, `applying ${name}`, zone)));
+    awaited.push(...(await operation.mutate['objects.apply'](objects, `applying ${name}`, zone)));
     from = next;
   }
   return awaited;

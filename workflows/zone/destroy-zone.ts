@@ -12,7 +12,7 @@ import { operations } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { machineFolders, type DestroyStep } from '../../domain/zone/operations/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/manifest.ts';
-import type { ActInput, LookResult } from '../runtime/activities.ts';
+import type { MutationInput, ReadResult } from '../runtime/activities.ts';
 import { approve } from '../runtime/approval.ts';
 import { failLeftover } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -33,7 +33,7 @@ export interface DestroyZoneResult {
 /** Limit on the resources deleted concurrently, to keep payloads small in a zone of any size. */
 const BATCH = 20;
 
-type Found = LookResult<'manifest.summary'> & { readonly left?: string };
+type Found = ReadResult<'manifest.summary'> & { readonly left?: string };
 
 export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
   runOperation(operations.DestroyZone, raw, async (operation, { zone, bucket }) => {
@@ -42,19 +42,18 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
     const found = (operation.left as Found | undefined) ?? (await begin(operation, change));
     for (;;) {
       const wanted = { ...name, limit: BATCH };
-      const next = await operation.look('manifest.nextToGo', wanted, 'reading the next resources to delete');
+      const next = await operation.read['manifest.nextToGo'](wanted, 'reading the next resources to delete');
       if (next.length === 0) break;
       await deleteResources(operation, found, next);
       const prefixes = machineFolders(zone, next);
       if (prefixes.length > 0)
-        await operation.act(
-          'store.purge',
+        await operation.mutate['store.purge'](
           { zone, prefixes },
           "deleting the machines' files from the zone store",
         );
       const steps = next.map(({ step }) => step);
       const summary = `writing the manifest (${steps.length} removed)`;
-      await operation.act('manifest.forget', { ...change(), steps }, summary);
+      await operation.mutate['manifest.forget']({ ...change(), steps }, summary);
       sumUp(operation, `the destruction of ${found.domain} has begun`);
       await goOn(operation, found);
     }
@@ -65,7 +64,7 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
     );
     if (left.length > 0) throw failLeftover(operation, [], left);
     const closed = { ...change(), steps: [], state: 'destroyed' } as const;
-    await operation.act('manifest.forget', closed, 'closing the manifest');
+    await operation.mutate['manifest.forget'](closed, 'closing the manifest');
     operation.zoneEnds();
     return { zone, removed: found.parts, ...(found.left === undefined ? {} : { left: found.left }) };
   });
@@ -73,21 +72,20 @@ export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
 /** Gets the approval, marks the zone as destroying, and deletes the resources that the cluster created. */
 async function begin(
   operation: Operation,
-  change: () => Omit<ActInput<'manifest.hold'>, 'state'>,
+  change: () => Omit<MutationInput<'manifest.hold'>, 'state'>,
 ): Promise<Found> {
   const { bucket, key } = change();
-  const found = await operation.look('manifest.summary', { bucket, key }, 'reading the manifest');
+  const found = await operation.read['manifest.summary']({ bucket, key }, 'reading the manifest');
   await approve(operation, found.destroyHash, `destroy zone ${found.domain}`);
   // Not cancellable, so that the undo below is registered exactly when this write has happened.
-  await operation.mustAct(
-    'manifest.hold',
+  await operation.mutateNonCancellable['manifest.hold'](
     { ...change(), state: 'destroying' },
     'marking the zone as destroying',
   );
   operation.afterFailure(async () => {
     if (operation.hasKept) return;
     const before = { ...change(), made: [], state: found.state };
-    await operation.mustAct('manifest.note', before, `marking the zone as ${found.state} again`);
+    await operation.mutateNonCancellable['manifest.note'](before, `marking the zone as ${found.state} again`);
   });
   const left = await deleteClusterResources(operation, found);
   return { ...found, ...(left === undefined ? {} : { left }) };
@@ -110,7 +108,7 @@ async function deleteClusterResources(
   const what = `the cluster of ${zone} to delete its load balancers and volumes`;
   for (let round = 1; ; round++) {
     try {
-      await operation.within('cluster.released', {}, { zone, what, giveUpMs: 10 * MINUTE });
+      await operation.waitOrThrow['cluster.released']({}, { zone, what, giveUpMs: 10 * MINUTE });
       return kept;
     } catch (error) {
       const isOver = isCancellation(error) || failureType(error) === 'Fenced';

@@ -2,14 +2,14 @@
  * LetIn: gives a user access to a zone for an hour, in a single activity with nothing to undo. It is not an operation:
  * it takes no lock, so that troubleshooting never waits for one, and the signing activity records the grant itself.
  */
-import { scheduleActivity } from '@temporalio/workflow';
 import { accessRequestSchema, type Pass } from '../../domain/access.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { QUEUES } from '../../domain/queues.ts';
+import { scheduleUnfenced } from '../runtime/activities.ts';
 
 export async function letIn(raw: unknown): Promise<Pass> {
   const request = parse(accessRequestSchema, raw, 'the input of LetIn');
-  return scheduleActivity<Pass>('access.grant', [request], {
+  return scheduleUnfenced['access.grant'](request, {
     taskQueue: QUEUES.pki,
     startToCloseTimeout: '15 seconds',
     scheduleToCloseTimeout: '18 seconds',

@@ -9,7 +9,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import type { ClusterState, Wanted } from '../../domain/cluster.ts';
 import type { ClusterMade } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { scheduleLook, type LookInput, type LookName } from '../runtime/activities.ts';
+import { scheduleRead } from '../runtime/activities.ts';
 import { LOOK } from '../runtime/retries.ts';
 import { MS_A_MACHINE } from '../../domain/zone/state/health.ts';
 
@@ -31,7 +31,7 @@ const shortTimeouts = (summary: string, moreMs = 0) => ({
 /** Describes a node and its pods, for the plan of its removal. */
 export async function lookAtNode(raw: unknown) {
   const { zone, ...node } = parse(nodeInput, raw, 'the input of LookAtNode');
-  return scheduleLook('node.look', node, shortTimeouts(`describing ${node.node}`), zone);
+  return scheduleRead['node.look'](node, shortTimeouts(`describing ${node.node}`), zone);
 }
 
 const lostInput = zoneInput.extend({ environment: z.string().min(1) });
@@ -39,7 +39,7 @@ const lostInput = zoneInput.extend({ environment: z.string().min(1) });
 /** Lists the resources tagged for a zone, for the plan of a wipe. */
 export async function lookAtLostZone(raw: unknown) {
   const lost = parse(lostInput, raw, 'the input of LookAtLostZone');
-  return scheduleLook('zone.lost', lost, {
+  return scheduleRead['zone.lost'](lost, {
     ...LOOK,
     summary: `listing the resources tagged for ${lost.zone}`,
   });
@@ -50,19 +50,19 @@ const foundInput = lostInput.extend({ remove: z.boolean() });
 /** Reads a zone's state outside Temporal, for the plan of an adoption. */
 export async function lookAtFoundZone(raw: unknown) {
   const found = parse(foundInput, raw, 'the input of LookAtFoundZone');
-  return scheduleLook('zone.found', found, { ...LOOK, summary: `reading the state of ${found.zone}` });
+  return scheduleRead['zone.found'](found, { ...LOOK, summary: `reading the state of ${found.zone}` });
 }
 
 /** Describes the routed instances, the revision that each router has loaded, and the skipped entries. */
 export async function lookAtDiscovery(raw: unknown) {
   const { zone } = parse(zoneInput, raw, 'the input of LookAtDiscovery');
-  return scheduleLook('discovery.look', {}, shortTimeouts('describing service discovery'), zone);
+  return scheduleRead['discovery.look']({}, shortTimeouts('describing service discovery'), zone);
 }
 
 /** Describes each instance of a service. */
 export async function lookAtService(raw: unknown) {
   const { zone, service } = parse(serviceInput, raw, 'the input of LookAtService');
-  return scheduleLook('service.instances', { service }, shortTimeouts(`describing ${service}`), zone);
+  return scheduleRead['service.instances']({ service }, shortTimeouts(`describing ${service}`), zone);
 }
 
 /** Describes the state of a zone's cluster. */
@@ -77,8 +77,7 @@ const healthInput = zoneInput.extend({
 /** Runs the zone watch's health checks once. */
 export async function lookAtHealth(raw: unknown) {
   const { zone, directors, machines } = parse(healthInput, raw, 'the input of LookAtHealth');
-  return scheduleLook(
-    'cluster.watch',
+  return scheduleRead['cluster.watch'](
     { directors, limitMs: 0 },
     shortTimeouts(`checking the health of ${zone}`, machines * MS_A_MACHINE),
     zone,
@@ -88,8 +87,7 @@ export async function lookAtHealth(raw: unknown) {
 /** Lists the AWS resources that the cluster's controllers created, for a plan that destroys the zone. */
 export async function lookAtClusterMade(raw: unknown): Promise<ClusterMade> {
   const { zone } = parse(zoneInput, raw, 'the input of LookAtClusterMade');
-  return scheduleLook(
-    'cluster.made',
+  return scheduleRead['cluster.made'](
     {},
     shortTimeouts(`listing the AWS resources created by the cluster of ${zone}`),
     zone,
@@ -100,17 +98,17 @@ export async function lookAtClusterMade(raw: unknown): Promise<ClusterMade> {
 export async function clusterOf(zone: string, wanted: Wanted = {}): Promise<ClusterState> {
   const once = (what: string) => ({ ...shortTimeouts(`checking ${what}`), ...ONCE });
   const [etcd, api, routing] = await Promise.all([
-    orReason('etcd', scheduleLook('etcd.answers', {}, once('etcd'), zone)),
-    orReason('the API server', scheduleLook('apiserver.ready', {}, once('the API server'), zone)),
-    orReason('routing', scheduleLook('discovery.look', { onlyIll: true }, once('routing'), zone)),
+    orReason('etcd', scheduleRead['etcd.answers']({}, once('etcd'), zone)),
+    orReason('the API server', scheduleRead['apiserver.ready']({}, once('the API server'), zone)),
+    orReason('routing', scheduleRead['discovery.look']({ onlyIll: true }, once('routing'), zone)),
   ]);
   const problems = [etcd, api, routing].flatMap(({ reason }) => reason ?? []);
   if (routing.found !== undefined) problems.push(...routingProblems(routing.found));
   // Without the API server, the remaining checks would only repeat its error.
   if (api.found === undefined) return { nodesUnseen: api.reason ?? '', problems };
   const [components, nodes] = await Promise.all([
-    orReason('the control plane', scheduleLook('components.ready', {}, once('the control plane'), zone)),
-    orReason('the nodes', scheduleLook('nodes.look', wanted, once('the nodes'), zone)),
+    orReason('the control plane', scheduleRead['components.ready']({}, once('the control plane'), zone)),
+    orReason('the nodes', scheduleRead['nodes.look'](wanted, once('the nodes'), zone)),
   ]);
   problems.push(...[components, nodes].flatMap(({ reason }) => reason ?? []));
   const seen = nodes.found === undefined ? { nodesUnseen: nodes.reason ?? '' } : { nodes: nodes.found };
@@ -121,8 +119,7 @@ export async function clusterOf(zone: string, wanted: Wanted = {}): Promise<Clus
 export async function objectProblems(zone: string, objects: readonly ObjectRef[]): Promise<string[]> {
   if (objects.length === 0) return [];
   const what = 'initial resources';
-  const check = scheduleLook(
-    'objects.ready',
+  const check = scheduleRead['objects.ready'](
     { objects },
     { ...shortTimeouts(`checking ${what}`), ...ONCE },
     zone,

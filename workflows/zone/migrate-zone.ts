@@ -37,7 +37,8 @@ export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
     await applyPlan(operation, plan.authorities, { ledger: manifest });
     await operation.pastReturn('the zone has the settings of this release', async () => {
       await manifest.written();
-      for (const id of schedules) await operation.act('schedule.migrate', { id }, `rewriting schedule ${id}`);
+      for (const id of schedules)
+        await operation.mutate['schedule.migrate']({ id }, `rewriting schedule ${id}`);
       await manifest.migrate({ imageId, temporal });
       for (const rules of plan.rules)
         await amendPart(operation, manifest, rules, `updating security group ${rules.owner.role}`);
@@ -48,7 +49,7 @@ export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
     const { bootstrap } = plan;
     if (bootstrap !== undefined)
       await operation.pastReturn('cluster DNS is installed', async () => {
-        await operation.act('cluster.bootstrap', bootstrap, 'installing cluster DNS', zone);
+        await operation.mutate['cluster.bootstrap'](bootstrap, 'installing cluster DNS', zone);
         await manifest.migrate({ imageId, temporal, bootstrapped: true });
       });
     return {

@@ -48,18 +48,18 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
     const before = ledTo(environment, plan.before);
     const begun = noteOf({ ...before, promotion: { zone, operation: operation.id } });
     // Not cancellable, so that the undo below is registered exactly when this write has happened.
-    await operation.mustAct('environment.note', begun, 'recording the start of the promotion');
+    await operation.mutateNonCancellable['environment.note'](begun, 'recording the start of the promotion');
     operation.afterFailure(async ({ kept, stuck }) => {
       // If the DNS records were not restored, both zones stay protected.
       if (kept || stuck.length > 0) return;
       const summary = 'recording the rollback of the promotion';
-      await operation.mustAct('environment.note', noteOf(before), summary);
+      await operation.mutateNonCancellable['environment.note'](noteOf(before), summary);
     });
     const refs = checks.length === 0 ? new Map() : await createHealthChecks(operation, input, checks);
     await applyPlan(operation, [namesStep(plan)], { refs });
     await waitForDnsPropagation(operation, plan);
     const after = noteOf(ledTo(environment, plan.records));
-    await operation.act('environment.note', after, 'recording the new DNS target');
+    await operation.mutate['environment.note'](after, 'recording the new DNS target');
     return {
       zone,
       ...(from === undefined ? {} : { from }),
@@ -85,8 +85,7 @@ function waitForDnsPropagation(operation: Operation, plan: PromotePlan) {
   const cacheMs = forgottenAfterSeconds(plan) * 1_000;
   const forgottenAt = new Date(Date.now() + cacheMs).toISOString();
   const { environment } = plan;
-  return operation.waitFor(
-    'dns.leads',
+  return operation.waitFor['dns.leads'](
     { domain: environment, answers: answersOf(plan), forgottenAt },
     {
       what: `cached DNS records of *.${environment} to expire, by ${forgottenAt.slice(11, 19)} UTC`,

@@ -97,12 +97,12 @@ async function changeInPlace(
   }
   if (tags !== undefined)
     await operation.pastReturn("the zone's tags are changed", () =>
-      operation.act('zone.tagged', { zone, environment, tags }, "changing the zone's tags"),
+      operation.mutate['zone.tagged']({ zone, environment, tags }, "changing the zone's tags"),
     );
   if (outline.watch !== undefined) {
     const watched = { zone, selfReplace: input.spec.selfReplace, approvedBy: input.actor };
     await operation.pastReturn(outline.watch, () =>
-      operation.act('zone.watched', watched, 'updating the zone watch'),
+      operation.mutate['zone.watched'](watched, 'updating the zone watch'),
     );
   }
   await manifest.specify(input.spec, input.imageId);

@@ -122,7 +122,7 @@ async function copyServices(
 ): Promise<string> {
   for (let applied = before; ;) {
     const copy = { bucket, from: zone, to };
-    const services = await operation.act('services.copy', copy, `reading the services of ${zone}`);
+    const services = await operation.mutate['services.copy'](copy, `reading the services of ${zone}`);
     if (services === applied) return applied;
     await doPart(operation, {
       type: 'ApplyServices',
@@ -153,7 +153,7 @@ async function confirmDestruction(
     clusterResources === undefined ? 'unknown, because the zone is not responding' : clusterResources.kept;
   const checkNames = async (): Promise<StillLed> =>
     patched(CHECKS_NAMES)
-      ? operation.look('names.led', { bucket, zone, names }, `checking which DNS names point at ${zone}`)
+      ? operation.read['names.led']({ bucket, zone, names }, `checking which DNS names point at ${zone}`)
       : { names: [] };
   for (let round = 1, led = await checkNames(); ; round++) {
     const choice = await operation.ask({
@@ -238,7 +238,7 @@ async function initialObjects(
 ): Promise<readonly ObjectRef[]> {
   if (resources.length === 0 || !patched(WATCHES_RESOURCES)) return [];
   const digests = resources.map(({ digest }) => digest);
-  return operation.look('resources.lasting', { bucket, digests }, "reading the zone's initial resources");
+  return operation.read['resources.lasting']({ bucket, digests }, "reading the zone's initial resources");
 }
 
 function unhealthy(zone: string, problems: readonly string[]): ApplicationFailure {

@@ -13,7 +13,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { firstProblem, gistOf, MS_A_MACHINE, type ClusterHealth } from '../../domain/zone/state/health.ts';
 import { approvalOf, type StandingApproval } from '../../domain/zone/operations/watch.ts';
 import { knownOf, type MachinesSeen } from '../../domain/zone/state/witnesses.ts';
-import { scheduleLook } from '../runtime/activities.ts';
+import { scheduleRead } from '../runtime/activities.ts';
 import type { WatchState } from './watch-state.ts';
 
 /** Backoff after consecutive failed checks. It starts short, so that one failure does not blind the watch for minutes. */
@@ -30,8 +30,7 @@ export function reasonOrThrow(error: unknown): string {
 }
 
 export const lookAtMachines = (place: Place, known: readonly string[], limitMs: number) =>
-  scheduleLook(
-    'machines.watch',
+  scheduleRead['machines.watch'](
     { bucket: place.bucket, zone: place.zone, known, limitMs, approval: approvalOf(place) },
     {
       startToCloseTimeout: limitMs + 10 * MINUTE,
@@ -48,8 +47,7 @@ const pollFromBorder = (
   { directors = [], machines }: MachinesSeen,
   known: string | undefined,
 ) =>
-  scheduleLook(
-    'cluster.watch',
+  scheduleRead['cluster.watch'](
     { directors, known, limitMs: POLL_MS.cluster },
     {
       scheduleToStartTimeout: MINUTE,

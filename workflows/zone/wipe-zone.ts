@@ -20,10 +20,10 @@ export interface WipeZoneResult {
 export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
   runOperation(operations.WipeZone, raw, async (operation, { zone, environment }) => {
     const lost = { zone, environment };
-    const found = await operation.look('zone.lost', lost, `listing the resources tagged for ${zone}`);
+    const found = await operation.read['zone.lost'](lost, `listing the resources tagged for ${zone}`);
     await approve(operation, found.hash, `delete ${found.count} resources tagged for ${zone}`);
     operation.keep(`the remaining resources of ${zone} are being deleted`);
-    await operation.waitFor('zone.wiped', lost, {
+    await operation.waitFor['zone.wiped'](lost, {
       what: `all resources tagged for ${zone} to be deleted`,
       summary: `removing ${zone}`,
       giveUpMs: HOUR,

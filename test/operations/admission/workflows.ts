@@ -45,11 +45,11 @@ export const ApplyServices = (raw: unknown): Promise<number[]> =>
   });
 
 interface Acting {
-  act(name: string, input: unknown, summary: string): Promise<unknown>;
+  readonly mutate: { readonly 'toy.act': (input: unknown, summary: string) => Promise<unknown> };
 }
 
 const act = (operation: Operation, { acts, everyMs }: Input): Promise<unknown> =>
-  (operation as unknown as Acting).act('toy.act', { acts, everyMs }, 'acting');
+  (operation as unknown as Acting).mutate['toy.act']({ acts, everyMs }, 'acting');
 
 const document = ({ zone, bucket }: Input): PlannedStep => ({
   step: 'document',
