@@ -40,7 +40,7 @@ export function installPackages() {
   // npm ci begins by emptying the folder, which would be another checkout's.
   if (lstatSync(MODULES, { throwIfNoEntry: false })?.isSymbolicLink()) {
     throw new LaunchError(
-      `Cannot install npm packages: "${MODULES}" is a link; remove it, or run npm ci where it leads`,
+      `Cannot install npm packages: "${MODULES}" is a symbolic link; remove it, or run npm ci in the checkout it points to`,
     );
   }
   process.stderr.write('installing npm packages …\n');

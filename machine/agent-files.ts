@@ -1,14 +1,17 @@
-/** What an image has of the table of agents beside their programs: units, and the system users that they run as. */
+/** Renders the agents' systemd units and system users for an image. */
 import { MACHINE_CONFIG_PATH } from '../domain/machine-config.ts';
 import { type Agent, type Agents, unitName } from '../domain/machines/agent.ts';
 
 const NETWORK = 'network-online.target';
 
-/** Text of each agent's unit, by its name. */
+/** Each agent's unit file, by unit name. */
 export const agentUnits = (agents: Agents): Readonly<Record<string, string>> =>
   Object.fromEntries(Object.entries(agents).map(([name, agent]) => [unitName(name, agent), unitText(agent)]));
 
-/** Ours read the machine's configuration, and an image may boot where there is none. The join asks for it where cloud-init has run. */
+/**
+ * Paths that must exist for a unit to start. zonewright's own agents need the machine config, which an image may boot
+ * without. The join agent also starts on any machine where cloud-init has run, and fetches the config.
+ */
 function conditionsOf({ program, on }: Agent): readonly string[] {
   if (on === 'every boot') return [`|${MACHINE_CONFIG_PATH}`, '|/var/lib/cloud/instance'];
   return program === undefined ? [] : [MACHINE_CONFIG_PATH];
@@ -28,7 +31,7 @@ function unitText(agent: Agent): string {
     '[Service]',
     ...(type === undefined ? [] : [`Type=${type}`]),
     ...(user === undefined ? [] : [`User=${user.name}`]),
-    // The credentials of the machine's role are for root, and for the worker that makes backups.
+    // Only root and the Temporal worker, which writes backups, may get the instance role's credentials.
     ...(user === undefined || user.name === 'zonewright' ? [] : ['IPAddressDeny=169.254.169.254']),
     ...service,
     '',
@@ -38,7 +41,7 @@ function unitText(agent: Agent): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** `sysusers.d` of the agents' users, but for those that packages make. */
+/** The `sysusers.d` file for the agents' users, except those that packages create. */
 export const agentUsers = (agents: Agents): string =>
   [
     ...new Set(

@@ -6,7 +6,7 @@ import { compactPython, onceAfterCloudInit, renderCloudConfig } from './user-dat
 
 export interface BakeParameters {
   readonly bakeId: string;
-  /** Tells the builders of one bake apart; absent: the builder's instance id. */
+  /** Distinguishes the builders of one bake (default: the builder's instance id). */
   readonly attempt?: string;
   readonly region: string;
   readonly bucket: string;
@@ -16,8 +16,8 @@ export interface BakeParameters {
 }
 
 /**
- * User data of a builder: fetches the recipe with its role's credentials, installs it, streams its log to
- * `bakeLogKey`, leaves `bakeResultSchema` at `bakeResultKey`, cleans itself and powers off; also when it failed.
+ * User data of an image builder. The builder fetches and installs the recipe, streams its log to `bakeLogKey`, and cleans
+ * itself. Whether or not that succeeds, it writes a `bakeResultSchema` document to `bakeResultKey` and powers off.
  */
 export function bakeUserData(parameters: BakeParameters): string {
   const { bakeId, attempt, region, bucket, digest, archiveSha256 } = parameters;

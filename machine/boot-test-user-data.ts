@@ -12,8 +12,9 @@ export interface BootTestParameters {
 }
 
 /**
- * User data of a machine that tries a new image: the recipe's tests, its files by checksum, and that it is nobody's
- * twin (fresh machine-id, host keys and cloud-init state). The image says which tests, so any number fits. Leaves `bootTestResultSchema` and powers off.
+ * User data of an instance that tests a new image. It runs the recipe's tests, verifies file checksums, and checks that
+ * the machine-id, host keys and cloud-init state are not the builder's. The tests are listed in the image, so they do not
+ * count toward the user data limit. It writes a `bootTestResultSchema` document and powers off.
  */
 export function bootTestUserData({ bakeId, region, bucket, digest }: BootTestParameters): string {
   return renderCloudConfig(

@@ -8,22 +8,22 @@ import { INSTALL_PY } from './python/install.ts';
 import { JOIN_HOST_PY } from './python/join-host.ts';
 import { SESSION_PY } from './python/session.ts';
 
-/** Beside the script. */
+/** Name of the recipe archive, which is in the same folder as the script. */
 export const ARCHIVE = 'recipe.tar.gz';
 
 export interface JoinScript {
   readonly config: MachineConfigInput;
   readonly hosts: NonNullable<ZoneSpec['hosts']>;
-  /** Certificate, PEM, of the zone's Kubernetes. */
+  /** The zone's Kubernetes CA certificate, as PEM. */
   readonly authority: string;
   readonly token: string;
   readonly expiresAt: string;
   readonly archiveSha256: string;
-  /** As EC2 calls it. */
+  /** EC2's name for the architecture. */
   readonly architecture: string;
 }
 
-/** A program for Debian's python3 that makes a host a worker. It holds the token, and so is for its owner alone. */
+/** A script for Debian's python3 that joins a host as a worker node. It contains the join token, so keep it private. */
 export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScript): string {
   const { config, authority } = given;
   const { environment, files } = proxySettings(hosts, config);
@@ -52,7 +52,7 @@ export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScr
   ].join('\n');
 }
 
-/** For the installation, for apt and for containerd, as Promenade has it. Nothing of the zone itself is reached by a proxy. */
+/** HTTP proxy settings for the installation, apt and containerd, as in Promenade. The zone's own addresses bypass the proxy. */
 function proxySettings({ cidr, proxy }: JoinScript['hosts'], { cluster, host }: MachineConfigInput) {
   if (proxy === undefined) return { environment: {}, files: {} };
   const { url, except } = proxy;

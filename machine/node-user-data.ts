@@ -7,9 +7,9 @@ import { parse } from '../domain/input/parse.ts';
 import { renderCloudConfig } from './user-data.ts';
 
 /**
- * User data of a machine of a zone: only its configuration; the image's join unit does the rest. Holds no secret.
+ * User data of a zone's machine. It contains only the machine config, and no secret. The image's join unit does the rest.
  *
- * @throws {InvalidInput} when the configuration is wrong, before any machine is started with it
+ * @throws {InvalidInput} if the config is invalid, so that no machine is launched with it
  */
 export function nodeUserData(config: MachineConfigInput): string {
   const what = `configuration of ${config.role} ${config.slot}`;

@@ -14,13 +14,13 @@ export interface CloudConfig {
 }
 
 /**
- * Renders `#cloud-config`. Pure: the same input gives the same bytes, as RunInstances' client token wants.
+ * Renders `#cloud-config`. The output is deterministic, because a RunInstances retry must send identical parameters.
  *
- * @throws {InvalidInput} when it would be larger than EC2 takes
+ * @throws {InvalidInput} if it exceeds EC2's size limit
  */
 export function renderCloudConfig(what: string, { files, commands }: CloudConfig): string {
   const document = {
-    // The machine names itself; cloud-init would put the address's name back at every boot.
+    // The machine sets its own hostname. cloud-init would reset it to the IP-based name at every boot.
     preserve_hostname: true,
     write_files: files,
     ...(commands.length > 0 ? { runcmd: commands } : {}),
@@ -35,7 +35,7 @@ export function renderCloudConfig(what: string, { files, commands }: CloudConfig
   return text;
 }
 
-/** A Python program without comments and docstrings, indented by one: user data is short of room. */
+/** Strips comments and docstrings from Python code and indents it by one space, to fit the user data limit. */
 export function compactPython(...parts: readonly string[]): string {
   return parts
     .join('\n')
@@ -47,8 +47,8 @@ export function compactPython(...parts: readonly string[]): string {
 }
 
 /**
- * A program that runs once cloud-init is done, as a unit of its own: so it may clean up after cloud-init and power the
- * machine off. All of it lies in memory and leaves nothing in an image.
+ * Runs a program once, in its own systemd unit after cloud-init has finished, so that it can clean up cloud-init's state
+ * and power off. All its files are under `/run`, so none ends up in an image.
  */
 export function onceAfterCloudInit(name: string, program: string, parameters: unknown): CloudConfig {
   const unit = [

@@ -7,12 +7,12 @@ import { CODE_ROOT, installedDependencies, modulePath, modulesIn } from '../bin/
 import { cacheRoot, writableCacheFolder } from '../toolchain/cache-folder.ts';
 import { withPortableModuleNames } from './module-names.ts';
 
-/** Part of every bundle: without it a query may stop an operation for good. */
+/** Required in every bundle: without this interceptor, a query can leave an operation permanently stuck. */
 export const QUERY_GUARD = modulePath('workflows/runtime/query-guard.ts');
 const TRACING = modulePath('workflows/runtime/tracing.ts');
 const BUNDLERS = ['workers/bundle.ts', 'workers/module-names.ts', 'bin/installation.ts'];
 
-/** Where bundles are kept: outside the checkout, named after their content. */
+/** Bundles are cached outside the checkout, under the hash of their sources. */
 const cacheFolder = (): string => join(cacheRoot(), 'bundles');
 
 function contentHash(interceptors: readonly string[]): string {
@@ -28,10 +28,10 @@ const pathOf = (interceptors: readonly string[]): string =>
   join(cacheFolder(), `workflows-${contentHash(interceptors)}.js`);
 
 /**
- * Path of the workflow bundle of this code, built once and reused by workers and tests. Built in a process of its own:
- * the bundler leaves 250 MB in the process that it runs in.
+ * Returns the path of the workflow bundle, which is built once and shared by workers and tests. The build runs in a child
+ * process, because the bundler leaves 250 MB allocated in the process that runs it.
  *
- * @param interceptors further modules of workflow interceptors, relative to the checkout
+ * @param interceptors additional workflow interceptor modules, relative to the checkout
  */
 export async function workflowBundle(
   interceptors: readonly string[] = [],

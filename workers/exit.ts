@@ -6,8 +6,8 @@ import { CacheError } from '../toolchain/cache-folder.ts';
 import { printableLines } from '../domain/text/printable.ts';
 
 /**
- * Ends a server process that was started as a script. Wrong flags, a wrong context, an unwritable cache and an unreachable Temporal are reported
- * as the command line reports them. Any other error is thrown on, so that Node prints its stack.
+ * Ends a server process that was started as a script. Bad flags, a bad context, an unwritable cache and an unreachable
+ * Temporal are reported as the CLI reports them. Any other error is rethrown, so that Node prints its stack.
  */
 export function exitWithError(error: unknown): never {
   if (!isSetupError(error)) throw error;

@@ -1,6 +1,7 @@
 /**
- * How a zone's worker gets the secrets of metric gates and of initial resources without passing them through Temporal. It puts a public key into
- * its machine's folder of the zone store, and the signer (`renewals.ts`) answers with the values, encrypted for that key.
+ * Fetches the secrets of metric gates and initial resources for a zone's Temporal worker, bypassing Temporal. The worker
+ * writes a public key to its machine's folder in the zone store, and the signer (`renewals.ts`) writes back the values,
+ * encrypted for that key.
  */
 import { generateKey, signingRequest } from '../agents/host/key-pairs.ts';
 import { openSealed } from '../agents/host/open-sealed.ts';
@@ -13,7 +14,7 @@ import { readStored } from '../domain/store/formats.ts';
 
 type Store = Pick<MachineStore, 'keys' | 'get' | 'put'>;
 
-/** Longer than the signer's pause. It can miss a request that arrives in the same second as its last answer. */
+/** Longer than the signer's polling interval. The signer can miss a request made in the same second as its last answer. */
 const ASK_AGAIN_MS = 30_000;
 /** After this long the values are fetched again, so that a rotated secret takes effect. */
 const CACHE_MS = MINUTE;

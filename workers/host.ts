@@ -20,19 +20,19 @@ import type { WorkerTracing } from './spans.ts';
 import { tracingOfWorker } from './tracing.ts';
 import { deploymentOptions, introduce, keepIntroduced, versionOf } from './version.ts';
 
-/** What a worker process can host. Where privileges are split each runs as a process of its own AWS role. */
+/** The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role. */
 export const HOSTS = ['workflows', 'aws', 'pki', 'keeper'] as const;
 export type Host = (typeof HOSTS)[number];
 
 /** Settings of a worker, from its environment. */
 export const settings = {
-  /** How long after an ambiguous answer a resource may still appear. */
+  /** How long a resource may still appear after a request with an unknown outcome. */
   consistencyWindowMs: Number(process.env['ZONEWRIGHT_CONSISTENCY_WINDOW_MS'] ?? 60_000),
-  /** How often the cloud is asked while waiting. */
+  /** Polling interval for AWS during waits. */
   pollMs: Number(process.env['ZONEWRIGHT_POLL_MS'] ?? 2_000),
   /** A request that takes longer has an unknown outcome. */
   requestTimeoutMs: Number(process.env['ZONEWRIGHT_REQUEST_TIMEOUT_MS'] ?? 30_000),
-  /** The longest of any worker, those of zones included: so long a zone that was lost stays closed. */
+  /** The longest request timeout of any worker, including those in zones. A lost lock is not granted again for this long. */
   longestRequestMs: Number(process.env['ZONEWRIGHT_LONGEST_REQUEST_MS'] ?? LONGEST_REQUEST_MS),
 };
 
@@ -41,19 +41,19 @@ export type AnyActivities = Record<string, (...args: never[]) => Promise<unknown
 export interface WorkerProcess {
   readonly context: ZonewrightContext;
   readonly hosts: readonly Host[];
-  /** Put around every activity before it is registered; tests run each twice. */
+  /** Wraps the activities before they are registered. Tests use it to run each activity twice. */
   readonly wrap?: (activities: AnyActivities) => AnyActivities;
-  /** Settings other than the usual ones; tests notice dead workers sooner. */
+  /** Overrides of the worker options. Tests use them to detect dead workers sooner. */
   readonly options?: Partial<WorkerOptions>;
-  /** Path of the workflows' code; that of this checkout without it. */
+  /** The workflow bundle (default: built from this installation). */
   readonly bundle?: { readonly codePath: string };
-  /** True where there is one release at a time: it takes all new operations, also when it is an earlier one. */
+  /** Make this version current even if it is older than the current one. For setups that run one release at a time. */
   readonly takesOver?: boolean;
-  /** `address:port` at which Prometheus finds the metrics of this process; there are none without it. */
+  /** `address:port` for this process's Prometheus metrics (default: no metrics). */
   readonly metrics?: string | undefined;
 }
 
-/** Each host asks AWS in its own role, where the context names one. */
+/** AWS clients for a host, using that host's own role if the context names one. */
 const clientsOf = (
   context: ZonewrightContext,
   host: Exclude<Host, 'workflows'>,
@@ -108,7 +108,7 @@ async function optionsOf(
     ...options,
     activities: wrap ? wrap(activities) : activities,
     interceptors: { activity: [withStep, ...tracing.activity] },
-    // Each zone of the environment may be watched by one that is at work day and night.
+    // Each zone's watch can occupy one slot permanently with its long poll.
     maxConcurrentActivityTaskExecutions: 20 + ZONES,
   };
 }
@@ -123,42 +123,42 @@ async function connectNatively(context: ZonewrightContext): Promise<NativeConnec
   }
 }
 
-/** Runs workers until the process is told to stop; what is at work then has ten seconds to end. */
-export async function runWorkers(process_: WorkerProcess): Promise<void> {
-  installRuntime(process_.metrics);
+/** Runs workers until the process is signalled to stop. Running activities then have ten seconds to finish. */
+export async function runWorkers(config: WorkerProcess): Promise<void> {
+  installRuntime(config.metrics);
   const tracing = await tracingOfWorker();
-  const connection = await connectNatively(process_.context);
+  const connection = await connectNatively(config.context);
   const common = {
     connection,
-    namespace: process_.context.temporal.namespace,
+    namespace: config.context.temporal.namespace,
     shutdownGraceTime: '10 seconds',
-    // Otherwise heartbeats are held back for most of their time-out: aborts would come as late, and short pauses of a
-    // worker would begin second attempts.
+    // By default heartbeats are throttled for most of their timeout. That would delay aborts, and a short stall of the
+    // worker would time out its activities.
     maxHeartbeatThrottleInterval: '2 seconds',
   } as const;
-  const bundle = process_.bundle ?? (await workflowBundle());
+  const bundle = config.bundle ?? (await workflowBundle());
   const workers = await Promise.all(
-    process_.hosts.map(async (host) => {
-      const options = await optionsOf(host, process_, bundle, tracing);
+    config.hosts.map(async (host) => {
+      const options = await optionsOf(host, config, bundle, tracing);
       return Worker.create({ ...common, ...options, taskQueue: QUEUES[host] });
     }),
   );
   const running = Promise.all(workers.map((worker) => worker.run()));
   const ended = new AbortController();
-  if (process_.hosts.includes('pki'))
-    for (const keep of [keepRenewed, keepClientsForgotten])
-      void keep(clientsOf(process_.context, 'pki'), process_.context.store.bucket, ended.signal);
-  if (process_.hosts.includes('workflows'))
-    await Promise.race([running, introduced(process_, bundle, ended.signal)]);
-  for (const host of process_.hosts) say({ level: 'INFO', message: 'worker ready', queue: QUEUES[host] });
+  if (config.hosts.includes('pki'))
+    for (const loop of [keepRenewed, keepClientsForgotten])
+      void loop(clientsOf(config.context, 'pki'), config.context.store.bucket, ended.signal);
+  if (config.hosts.includes('workflows'))
+    await Promise.race([running, registerWorkerVersion(config, bundle, ended.signal)]);
+  for (const host of config.hosts) say({ level: 'INFO', message: 'worker ready', queue: QUEUES[host] });
   await running;
   ended.abort();
   await connection.close();
   await tracing.stop();
 }
 
-/** Returns once operations may begin on this version. */
-async function introduced(
+/** Registers this version with Temporal, and returns once operations can start on it. */
+async function registerWorkerVersion(
   { context, takesOver = false }: WorkerProcess,
   bundle: { readonly codePath: string },
   ended: AbortSignal,

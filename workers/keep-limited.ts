@@ -2,27 +2,27 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { reasonOf } from '../domain/failures/failure.ts';
 import { say } from './log.ts';
 
-const EVERY_MS = 60_000;
+const INTERVAL_MS = 60_000;
 
 /**
- * What services keep in etcd is looked at by the only user of it who may take rights away; it takes no operation, and every border
- * does.
+ * Enforces the services' storage quota in the discovery etcd, once a minute. It runs on every border, outside any
+ * operation, because only borders may revoke etcd permissions.
  *
- * @param limit answers the services that may write no more
- * @param tell absent where nobody asks for metrics: the limit holds there as well
+ * @param limit enforces the quota, and returns the services that are over it
+ * @param report updates the metric of those services; `undefined` if metrics are off
  */
 export async function keepLimited(
   limit: () => Promise<Readonly<Record<string, string>>>,
-  tell: ((services: readonly string[]) => void) | undefined,
+  report: ((services: readonly string[]) => void) | undefined,
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
     try {
       const overfull = await limit();
-      tell?.(Object.keys(overfull));
+      report?.(Object.keys(overfull));
     } catch (error) {
-      say({ level: 'WARN', message: 'cannot limit what services keep in etcd', error: reasonOf(error) });
+      say({ level: 'WARN', message: "cannot enforce the services' etcd quota", error: reasonOf(error) });
     }
-    await sleep(EVERY_MS, undefined, { signal, ref: false }).catch(() => undefined);
+    await sleep(INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined);
   }
 }

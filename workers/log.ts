@@ -1,4 +1,4 @@
-/** What workers say: a line of JSON for each thing where others collect it, a sentence on a terminal. Inputs are never part of it. */
+/** Worker logging: JSON lines for a log collector, or plain text on a terminal. Inputs are never logged. */
 import type { ActivityInterceptorsFactory, LogEntry, LogLevel } from '@temporalio/worker';
 import { reasonOf } from '../domain/failures/failure.ts';
 import { printableJson, printableMessage } from '../domain/text/printable.ts';
@@ -6,13 +6,13 @@ import { printableJson, printableMessage } from '../domain/text/printable.ts';
 export interface LogLine {
   readonly level: LogLevel;
   readonly message: string;
-  /** Workflow id, which every command takes. */
+  /** The workflow id, which the `op` commands accept. */
   readonly operation?: string;
-  /** Id of its run in Temporal. */
+  /** Temporal's run id. */
   readonly run?: string;
   readonly type?: string;
   readonly step?: string;
-  /** As Temporal calls it: `vpc.create`. */
+  /** The activity type, e.g. `vpc.create`. */
   readonly activity?: string;
   readonly attempt?: number;
   readonly queue?: string;
@@ -33,8 +33,8 @@ export function say({ level, message, ...about }: LogLine, at = new Date()): voi
   process.stderr.write(`${time.slice(11, 19)} ${level} ${text}\n`);
 }
 
-/** What the SDK notes with its lines; there is more, such as tokens of tasks. */
-interface Noted {
+/** The fields that are taken from the SDK's log metadata. Others, such as task tokens, are dropped. */
+interface SdkMetadata {
   readonly sdkComponent?: string;
   readonly workflowId?: string;
   readonly workflowRunId?: string;
@@ -48,32 +48,32 @@ interface Noted {
   readonly error?: unknown;
 }
 
-/** Says what the SDK logs of activities, of workflows and of itself. */
+/** Writes an entry from the Temporal SDK's logger. */
 export function sayEntry({ level, message, timestampNanos, meta = {} }: LogEntry): void {
-  const noted = meta as Noted;
-  // Of itself a worker says at each start what it does not host, and every change of its state.
-  if (noted.sdkComponent === 'worker' && noted.workflowId === undefined && level !== 'ERROR') return;
+  const metadata = meta as SdkMetadata;
+  // Drop the worker's own chatter: what it does not host, and every state change.
+  if (metadata.sdkComponent === 'worker' && metadata.workflowId === undefined && level !== 'ERROR') return;
   const about = {
-    operation: noted.workflowId,
-    run: noted.workflowRunId ?? noted.runId ?? noted.run_id,
-    type: noted.workflowType,
-    step: noted.step,
-    activity: noted.activityType,
-    attempt: noted.attempt,
-    queue: noted.taskQueue,
-    error: noted.error === undefined ? undefined : causeOf(noted.error),
+    operation: metadata.workflowId,
+    run: metadata.workflowRunId ?? metadata.runId ?? metadata.run_id,
+    type: metadata.workflowType,
+    step: metadata.step,
+    activity: metadata.activityType,
+    attempt: metadata.attempt,
+    queue: metadata.taskQueue,
+    error: metadata.error === undefined ? undefined : causeOf(metadata.error),
   };
   const known = Object.entries(about).filter(([, value]) => value !== undefined);
   say({ level, message, ...Object.fromEntries(known) }, new Date(Number(timestampNanos / 1_000_000n)));
 }
 
-/** A fault of ours is found by its stack; what others refuse, by what they say. */
+/** Logs the stack of a programming error, and only the message of any other error. */
 const causeOf = (error: unknown): string =>
   error instanceof TypeError || error instanceof ReferenceError
     ? (error.stack ?? error.message)
     : reasonOf(error);
 
-/** Adds to what is logged of an activity the step that it is of. */
+/** Adds the plan step to an activity's log entries. */
 export const withStep: ActivityInterceptorsFactory = () => {
   let step: string | undefined;
   return {

@@ -11,7 +11,7 @@ export function withPortableModuleNames(config: WebpackConfig): WebpackConfig {
   const name = 'portable-module-names';
   return {
     ...config,
-    // Its comments contain paths, too.
+    // These comments in the output would contain paths too.
     output: { ...config.output, pathinfo: false },
     optimization: { ...config.optimization, moduleIds: false },
     plugins: [

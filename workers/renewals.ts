@@ -1,7 +1,7 @@
 /**
- * Machines ask for new certificates long before theirs end, in the same place where they asked for the first, and for those
- * and the secrets of services that came to run on them. It takes no operation to give them: what a machine is does not change by it, and
- * is looked up again, as is what runs there.
+ * The signer's background loops. Machines put signing requests in the zone store to renew their certificates well before
+ * expiry, and to get the certificates and secrets of services newly placed on them. This needs no operation, because it
+ * does not change what a machine is. The machine's identity and its services are checked again for each request.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clients } from '../activities/cloud/aws/clients.ts';
@@ -26,24 +26,24 @@ import { say } from './log.ts';
 type Signer = Pick<Clients, 'ec2' | 's3' | 'kms'>;
 
 /**
- * The first instance of a service on a node waits for this. A look lists all that machines have put, which costs as much as
- * some 60 cents a month for each thousand objects: who asks is seldom alone, so only then is there one after the other.
+ * Polling interval. A service's first instance on a node waits for it. Each poll lists all objects under `machines/`,
+ * which costs about 60 cents a month per thousand objects. Requests come in bursts, so polling speeds up after one.
  */
 const PAUSE_MS = 20_000;
 const BUSY_PAUSE_MS = 2_000;
 const BUSY_MS = 60_000;
-const FORGET_MS = 60_000;
+const CLEANUP_PAUSE_MS = 60_000;
 
 export interface Renewals {
   /** How many machines got certificates. */
   readonly signed: number;
-  /** What was refused, and why. */
+  /** The refused requests, with reasons. */
   readonly problems: readonly string[];
 }
 
-/** Looks for requests until told to stop. One that is refused is said once, and keeps no other. */
+/** Signs requests until `signal` aborts. A refused request is logged once and does not block the others. */
 export async function keepRenewed(clients: Signer, bucket: string, signal: AbortSignal): Promise<void> {
-  const refused = once('cannot renew certificates');
+  const logRefused = problemLogger('cannot renew certificates');
   let busyUntil = 0;
   while (!signal.aborted) {
     const { signed, problems } = await signRenewals(clients, bucket, signal).catch((error: unknown) => ({
@@ -51,37 +51,37 @@ export async function keepRenewed(clients: Signer, bucket: string, signal: Abort
       problems: [String(error)],
     }));
     if (signal.aborted) return;
-    refused(problems);
+    logRefused(problems);
     if (signed > 0) busyUntil = Date.now() + BUSY_MS;
     const pause = Date.now() < busyUntil ? BUSY_PAUSE_MS : PAUSE_MS;
     await sleep(pause, undefined, { signal }).catch(() => undefined);
   }
 }
 
-/** Removes OAuth 2.0 clients whose services are gone, until told to stop; whoever needs certificates waits for no provider. */
+/** Deletes the OAuth 2.0 clients of removed services. A separate loop, so that a slow provider delays no certificate. */
 export async function keepClientsForgotten(
   clients: Signer,
   bucket: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const left = once('cannot remove an OAuth 2.0 client');
+  const logProblems = problemLogger('cannot remove an OAuth 2.0 client');
   while (!signal.aborted) {
     const problems = await forgetClients(clients, bucket, signal).catch((error: unknown) => [String(error)]);
-    if (!signal.aborted) left(problems);
-    await sleep(FORGET_MS, undefined, { signal }).catch(() => undefined);
+    if (!signal.aborted) logProblems(problems);
+    await sleep(CLEANUP_PAUSE_MS, undefined, { signal }).catch(() => undefined);
   }
 }
 
-/** Says each problem when it is met first. */
-function once(message: string): (problems: readonly string[]) => void {
-  let said: readonly string[] = [];
+/** Returns a logger that reports each problem only when it first appears. */
+function problemLogger(message: string): (problems: readonly string[]) => void {
+  let logged: readonly string[] = [];
   return (problems) => {
-    for (const error of problems) if (!said.includes(error)) say({ level: 'WARN', message, error });
-    said = problems;
+    for (const error of problems) if (!logged.includes(error)) say({ level: 'WARN', message, error });
+    logged = problems;
   };
 }
 
-/** Signs what machines have asked for since they got their certificates. */
+/** Signs the requests that are newer than their machine's certificates. */
 export async function signRenewals(clients: Signer, bucket: string, signal: AbortSignal): Promise<Renewals> {
   const objects = await listObjects(clients, bucket, 'machines/');
   const askedAt = new Map<string, Date>();
@@ -98,7 +98,7 @@ export async function signRenewals(clients: Signer, bucket: string, signal: Abor
       await renew(clients, { bucket, key }, signal);
       signed += 1;
     } catch (error) {
-      // Another worker was quicker.
+      // A write conflict means that another worker signed first.
       if (!isAlreadyThere(error)) problems.push(`"${key}": ${(error as Error).message}`);
     }
   }
@@ -111,13 +111,13 @@ async function renew(
   signal: AbortSignal,
 ): Promise<void> {
   const object = await readObject(clients.s3, name, signal);
-  // The machine can write it, too: its zone's manifest says whether it is so.
+  // The machine can write this tag too, so it is checked against the zone's manifest.
   const zone = object?.tags[`${TAG_PREFIX}zone`] ?? '';
   const { bucket, key } = name;
   const { manifest } = await mustReadManifest(clients.s3, { bucket, key: manifestKey(zone) }, signal);
   const entry = manifest.made.find(({ kind, ref }) => kind === 'machine-certificates' && ref?.id === key);
   if (object === undefined || entry === undefined)
-    throw new ZonewrightError('ForeignResource', `the manifest of zone "${zone}" does not know it`);
+    throw new ZonewrightError('ForeignResource', `it is not in the manifest of zone "${zone}"`);
   const plan = parseStored(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
   const { operation = '' } = manifest;
   await mustBeMachine(clients, plan, { ...entry.owner, zone: manifest.zone, operation }, signal);

@@ -35,13 +35,13 @@ export async function run(): Promise<never> {
   const proxy = await openZoneProxy({
     listen: zoneProxy.listen,
     identity,
-    // Only the types hide it.
+    // The gRPC client is protected only in the SDK's types.
     temporal: (connection as unknown as { readonly client: Client }).client,
     namespace: temporal.namespace,
     apiKey: connectionOptions(context).apiKey,
   });
 
-  // After a failure the proxy goes on with the zones and the certificate that it has.
+  // After a failure the proxy keeps its current CAs and certificate.
   const tasks = [
     warningOnce('cannot reload the certificate of the zone proxy', async () => {
       const read = readIdentity(zoneProxy);
@@ -51,7 +51,7 @@ export async function run(): Promise<never> {
       const { validTo } = new X509Certificate(read.certificate);
       say({ level: 'INFO', message: `zone proxy reloaded its certificate: valid until ${validTo}` });
     }),
-    warningOnce('cannot read the authorities of zones', async () => proxy.admit(await authorities.look())),
+    warningOnce("cannot read the zones' CA certificates", async () => proxy.admit(await authorities.look())),
   ];
 
   for (const task of tasks) await task();

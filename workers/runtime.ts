@@ -1,17 +1,16 @@
-/** What all workers of a process share: how they are seen, and what ends them. */
+/** The Temporal runtime that all workers of a process share: logging, metrics and shutdown signals. */
 import { DefaultLogger, Runtime, type RuntimeOptions } from '@temporalio/worker';
 import { REQUEST_SECONDS } from '../activities/cloud/aws/request-metrics.ts';
 import { sayEntry } from './log.ts';
 
-/** AWS answers most requests within a second; after thirty nobody waits for it any more. */
+/** Histogram buckets in seconds. Most AWS requests take under a second, and they time out after thirty. */
 const BUCKETS = [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
 
 /**
- * @param metrics `address:port` at which Prometheus finds the metrics of the SDK and ours; there are none without it
- * @throws {Error} when nobody can listen there
+ * @param metrics `address:port` for the SDK's and zonewright's Prometheus metrics (default: no metrics)
+ * @throws {Error} if that address cannot be bound
  */
 export function installRuntime(metrics?: string): void {
-  // With `ZONEWRIGHT_DEBUG=1` also what went well.
   const level = process.env['ZONEWRIGHT_DEBUG'] === '1' ? 'DEBUG' : 'INFO';
   const logging = { filter: { core: 'WARN', other: 'ERROR' }, forward: {} } as const;
   const options: RuntimeOptions = {

@@ -1,4 +1,4 @@
-/** Spans of runs, activities and requests to AWS. Loaded only where `isTraced()`. */
+/** OpenTelemetry spans for workflow runs, activities and AWS requests. Loaded only if `isTraced()`. */
 import { SpanKind, trace, type Context } from '@opentelemetry/api';
 import { ApplicationFailure, type Headers } from '@temporalio/common';
 import type { ActivityInterceptorsFactory, InjectedSinks } from '@temporalio/worker';
@@ -9,26 +9,26 @@ import { spanOfRun, type TraceSinks } from '../domain/tracing.ts';
 export interface WorkerTracing {
   readonly sinks: InjectedSinks<TraceSinks>;
   readonly activity: readonly ActivityInterceptorsFactory[];
-  /** Who is told of requests to AWS. */
+  /** Called for each AWS request. */
   readonly listeners: readonly RequestListener[];
-  /** Sends what is left. */
+  /** Flushes the remaining spans. */
   readonly stop: () => Promise<void>;
 }
 
 export const traceWorker = async (): Promise<WorkerTracing> => ({
   sinks,
   activity: [inOwnSpan],
-  listeners: [noteRequest],
+  listeners: [recordRequest],
   stop: await startTracing('zonewright-worker'),
 });
 
-/** A run is told of once it has ended: what it did until then has its span as parent already. */
+/** A run's span is created when the run ends. Its id derives from the run id, so earlier spans already refer to it. */
 const sinks: InjectedSinks<TraceSinks> = {
   traces: {
     ended: {
       fn: ({ workflowType, workflowId, runId, runStartTime: startTime }, headers, error) => {
         const attributes = { 'temporal.workflow.id': workflowId, 'temporal.run.id': runId };
-        const place = { startTime, attributes, id: spanOfRun(runId), ...partOf(contextIn(headers)) };
+        const place = { startTime, attributes, id: spanOfRun(runId), ...parentOption(contextIn(headers)) };
         const span = beginSpan(`RunWorkflow:${workflowType}`, place);
         if (error !== undefined) failed(span, error);
         span.end();
@@ -37,13 +37,13 @@ const sinks: InjectedSinks<TraceSinks> = {
   },
 };
 
-const partOf = (parent: Context | undefined) => (parent === undefined ? {} : { parent });
+const parentOption = (parent: Context | undefined) => (parent === undefined ? {} : { parent });
 
 const inOwnSpan: ActivityInterceptorsFactory = ({ info }) => ({
   inbound: {
     execute: (input, next) => {
-      const parent = runIn(input.headers, info.workflowExecution?.runId);
-      // What nobody traces, such as a zone's keeper, has no spans.
+      const parent = runContext(input.headers, info.workflowExecution?.runId);
+      // Workflows without a trace context, such as the lock manager, get no spans.
       if (parent === undefined) return next(input);
       const attributes = {
         'temporal.activity.id': info.activityId,
@@ -55,19 +55,19 @@ const inOwnSpan: ActivityInterceptorsFactory = ({ info }) => ({
   },
 });
 
-/** What only has to be waited for is tried again, and no failure. */
+/** A benign error is a polling retry, not a failure. */
 const isFailure = (error: unknown): boolean =>
   !(error instanceof ApplicationFailure && error.category === 'BENIGN');
 
-/** The run that an activity is of, as a parent for its span. */
-function runIn(headers: Headers, runId = ''): Context | undefined {
+/** The context of the activity's workflow run, as the parent of its span. */
+function runContext(headers: Headers, runId = ''): Context | undefined {
   const parent = contextIn(headers);
-  const asked = parent && trace.getSpanContext(parent);
-  return asked && trace.setSpanContext(parent, { ...asked, spanId: spanOfRun(runId) });
+  const spanContext = parent && trace.getSpanContext(parent);
+  return spanContext && trace.setSpanContext(parent, { ...spanContext, spanId: spanOfRun(runId) });
 }
 
-/** As OpenTelemetry names calls of AWS's SDK. */
-const noteRequest: RequestListener = ({ service, action }, outcome, tookMs) => {
+/** Records an AWS request, following OpenTelemetry's conventions for the AWS SDK. */
+const recordRequest: RequestListener = ({ service, action }, outcome, tookMs) => {
   if (trace.getActiveSpan() === undefined) return;
   const attributes = {
     'rpc.system': 'aws-api',

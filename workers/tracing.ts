@@ -1,8 +1,8 @@
-/** What a worker does for traces, where somebody wants them. */
+/** Sets up a worker's tracing, if it is enabled. */
 import { isTraced } from '../connections/traced.ts';
 import type { WorkerTracing } from './spans.ts';
 
-/** Whoever starts an operation may trace it where its workers do not: what it tells them is for nobody. */
+/** A client can trace an operation whose workers do not, so the sink must exist even then. */
 const UNTRACED: WorkerTracing = {
   sinks: { traces: { ended: { fn: () => undefined } } },
   activity: [],

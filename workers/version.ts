@@ -1,3 +1,4 @@
+/** Worker versioning: derives a version from the workflow bundle, and decides when it becomes the current one. */
 import type { Client } from '@temporalio/client';
 import type { WorkerDeploymentOptions } from '@temporalio/worker';
 import { createHash } from 'node:crypto';
@@ -7,15 +8,15 @@ import { DEPLOYMENT, workerVersions, type WorkerVersion } from '../connections/d
 import { deleteOldVersions, promoteVersion } from '../connections/version-changes.ts';
 
 /**
- * The version of a workflow bundle: the same code is the same version, wherever it was built. The map of its sources, which
- * ends it, names the folder.
+ * The version of a workflow bundle: a hash of its code, which is the same wherever it was built. The source map is left
+ * out, because it contains the build directory.
  */
 export function versionOf({ codePath }: { readonly codePath: string }): string {
   const [code = ''] = readFileSync(codePath, 'utf8').split('\n//# sourceMappingURL=', 1);
   return createHash('sha256').update(code).digest('hex').slice(0, 12);
 }
 
-/** Operations stay with the version that they began with; a workflow that goes on for ever says otherwise itself. */
+/** Pins operations to the version that they started on. Workflows that never end opt out with `AUTO_UPGRADE`. */
 export const deploymentOptions = (version: string): WorkerDeploymentOptions => ({
   version: { deploymentName: DEPLOYMENT, buildId: version },
   useWorkerVersioning: true,
@@ -23,8 +24,8 @@ export const deploymentOptions = (version: string): WorkerDeploymentOptions => (
 });
 
 /**
- * True when new operations shall begin on a version whose worker has just come: on a new release, once. A worker of an
- * earlier one, or of one that was taken back, finds its place taken.
+ * Whether a starting worker's version should become the current one. That is true only for a new release, and only once:
+ * not for an older release, nor for one that was rolled back.
  */
 export function shallLead(version: string, versions: readonly WorkerVersion[]): boolean {
   const own = versions.find((one) => one.version === version);
@@ -33,12 +34,12 @@ export function shallLead(version: string, versions: readonly WorkerVersion[]): 
   return current === undefined || current.createdAt <= own.createdAt;
 }
 
-const LOOK_MS = 200;
+const POLL_MS = 200;
 
 /**
- * Returns once Temporal knows the version, and new operations begin on it where they shall.
+ * Waits until Temporal lists the version, and makes it the current one if it should be.
  *
- * @param takesOver makes it the current one whatever was before: for a place that has one release at a time
+ * @param takesOver make it current in any case; for setups that run one release at a time
  */
 export async function introduce(client: Client, version: string, takesOver = false): Promise<void> {
   // First, because at its limit Temporal would never list the new version.
@@ -48,17 +49,17 @@ export async function introduce(client: Client, version: string, takesOver = fal
     const { versions } = known;
     const own = versions.find((one) => one.version === version);
     if (own !== undefined) {
-      const leads = takesOver ? own.state !== 'current' : shallLead(version, versions);
-      if (!leads || (await promoteVersion(client, version, known))) return;
+      const isToBePromoted = takesOver ? own.state !== 'current' : shallLead(version, versions);
+      if (!isToBePromoted || (await promoteVersion(client, version, known))) return;
     }
-    await sleep(LOOK_MS);
+    await sleep(POLL_MS);
   }
 }
 
-/** So often it is looked whether Temporal still knows on which version operations begin. */
-const KNOWN_MS = 10_000;
+/** How often to check that Temporal still has a current version. */
+const RECHECK_MS = 10_000;
 
-/** Introduces the version again where Temporal was lost, and one that knows nothing answers in its place. */
+/** Registers the version again if Temporal has lost its state and has no current version. */
 export async function keepIntroduced(
   client: Client,
   version: string,
@@ -67,11 +68,11 @@ export async function keepIntroduced(
 ): Promise<void> {
   while (!ended.aborted) {
     try {
-      await sleep(KNOWN_MS, undefined, { signal: ended });
+      await sleep(RECHECK_MS, undefined, { signal: ended });
       const { versions } = await workerVersions(client);
       if (!versions.some(({ state }) => state === 'current')) await introduce(client, version, takesOver);
     } catch {
-      // Temporal is away, or this process ends: looked at again while there is anybody to look.
+      // Temporal is unreachable, or the process is stopping. The next iteration, if any, tries again.
     }
   }
 }

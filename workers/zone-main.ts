@@ -1,4 +1,4 @@
-/** The program `zone-worker` of borders. */
+/** Entry point of the `zone-worker` program, which runs on borders. */
 import { runZoneWorker } from './zone.ts';
 
 await runZoneWorker();

@@ -1,16 +1,20 @@
-/** Tells the zone's own Prometheus whom to ask of services: https://prometheus.io/docs/prometheus/latest/http_sd/ */
+/** Serves the services' scrape targets to the zone's Prometheus: https://prometheus.io/docs/prometheus/latest/http_sd/ */
 import { createServer, type Server } from 'node:http';
 import type { ServicesAccess } from '../activities/service/access.ts';
 import { targetsIn } from '../activities/service/metrics-targets.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
 
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
-/** @param address `127.0.0.1:9467`. Where nobody can say who there is, Prometheus keeps the answer that it had. */
+/**
+ * Answers 503 if the targets cannot be listed. Prometheus then keeps its previous list.
+ *
+ * @param address e.g. `127.0.0.1:9467`
+ */
 export function serveTargets(access: ServicesAccess, zone: string, address: string): Server {
   const [host, port] = address.split(':');
   return createServer((_, response) => {
-    targetsIn(access, zone, AbortSignal.timeout(PATIENCE_MS)).then(
+    targetsIn(access, zone, AbortSignal.timeout(TIMEOUT_MS)).then(
       (groups) => response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(groups)),
       (error: unknown) => response.writeHead(503).end(reasonOf(error)),
     );

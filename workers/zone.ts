@@ -1,6 +1,6 @@
 /**
- * The worker of a zone, on its border: it hosts the activities that dial machines of the zone. It finds everything in
- * `machine.json` and in the certificates that the join put beside it; nothing dials in to it.
+ * A zone's Temporal worker. It runs on each border and hosts the activities that connect to the zone's machines. It is
+ * configured by `machine.json` and the certificates installed at join, and accepts no connection from outside.
  */
 import { S3Client } from '@aws-sdk/client-s3';
 import { NativeConnection, Runtime, Worker, type WorkerOptions } from '@temporalio/worker';
@@ -33,7 +33,7 @@ const { cluster, domain } = config;
 const caFile = (id: AuthorityId): string => authorityProfile(id, domain).path;
 const workSource = settingsIn(config, WORK_SOURCE);
 
-/** What the border may do with the zone store is read the fence, and write and read backups of its zone. */
+/** The border's role may only read the fence, and read and write its own zone's backups. */
 const s3 = asking(
   new S3Client({
     region: config.region,
@@ -72,13 +72,13 @@ const settings = {
 };
 
 export interface ZoneWorkerProcess {
-  /** Put around every activity before it is registered; tests run each twice. */
+  /** Wraps the activities before they are registered. Tests use it to run each activity twice. */
   readonly wrap?: (activities: AnyActivities) => AnyActivities;
-  /** Settings other than the usual ones; tests notice dead workers sooner. */
+  /** Overrides of the worker options. Tests use them to detect dead workers sooner. */
   readonly options?: Partial<WorkerOptions>;
 }
 
-/** Runs the worker until the process is told to stop. */
+/** Runs the worker until the process is signalled to stop. */
 export async function runZoneWorker({ wrap, options }: ZoneWorkerProcess = {}): Promise<void> {
   const { temporalAddress: address, namespace, taskQueue, authority } = workSource;
   const { certFile, keyFile } = pair('operator');
@@ -97,7 +97,7 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerProcess = {}): 
     namespace,
     taskQueue,
     shutdownGraceTime: '10 seconds',
-    // How far a backup is reaches its followers while it matters.
+    // Heartbeats carry a backup's progress, which clients should see promptly.
     maxHeartbeatThrottleInterval: '2 seconds',
     ...options,
     activities: wrap ? wrap(activities) : activities,
@@ -111,7 +111,7 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerProcess = {}): 
     ended.signal,
   );
   void keepHostGroups(access, ended.signal, (error) =>
-    say({ level: 'WARN', message: 'cannot write the hosts of services', error: reasonOf(error) }),
+    say({ level: 'WARN', message: "cannot write the services' host groups", error: reasonOf(error) }),
   );
   process.once('SIGTERM', () => exitOnceStopped(worker));
   await worker.run();
@@ -119,7 +119,7 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerProcess = {}): 
   await connection.close();
 }
 
-/** With all work handed back it says farewell to Temporal: where that is out of reach, a border that halts would wait half a minute. */
+/** Skips the SDK's last call to Temporal, which would delay a border's shutdown by 30 s if Temporal is unreachable. */
 function exitOnceStopped(worker: Worker): void {
   setInterval(() => worker.getState() === 'STOPPED' && process.exit(), 1_000).unref();
 }

@@ -1,7 +1,7 @@
 import { CLEANED } from '../../domain/image/cleanup-paths.ts';
 import { INSTALL_PY } from './install.ts';
 
-/** What the builder of a bake runs; needs `SESSION_PY` before it. */
+/** The Python program of an image builder. Must follow `SESSION_PY`. */
 export const BAKE_PY = String.raw`
 # Makes a builder into what its recipe says, cleans it and powers it off.
 ${INSTALL_PY}

@@ -1,4 +1,4 @@
-/** What the machine of a boot test runs; needs `SESSION_PY` before it. */
+/** The Python program of a boot test. Must follow `SESSION_PY`. */
 export const BOOT_TEST_PY = String.raw`
 # Tries a machine booted from a new image: what its recipe promises, and that nothing of the builder is left.
 import pathlib

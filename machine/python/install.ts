@@ -1,6 +1,6 @@
 import { INSTALL_FOLDER } from '../../domain/image/cleanup-paths.ts';
 
-/** Installs a recipe, on a builder or on a host; needs `SESSION_PY` before it. */
+/** Python code that installs a recipe on a builder or a host. Must follow `SESSION_PY`. */
 export const INSTALL_PY = String.raw`
 import glob, pathlib, shutil, tarfile
 

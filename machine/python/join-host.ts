@@ -1,4 +1,4 @@
-/** What a host that is not EC2 runs; needs `INSTALL_PY` and `PARAMS` before it. */
+/** The Python program that joins a host outside EC2. Must follow `INSTALL_PY` and the definition of `PARAMS`. */
 export const JOIN_HOST_PY = String.raw`
 import hashlib, http.client, json, platform, secrets, socket, ssl, time
 

@@ -1,4 +1,4 @@
-/** Client of the zone store and of instance metadata. */
+/** Python clients for the zone store and the instance metadata service. */
 export const STORE_PY = String.raw`
 # The zone store for machines that have nothing but python3: S3 by path, signed with the instance role's credentials.
 import datetime, hashlib, hmac, http.client, json, os, time, urllib.error, urllib.parse, urllib.request

@@ -3,17 +3,17 @@ import { readObject } from '../../activities/cloud/store/objects.ts';
 import { listFolders } from '../../connections/zone-store.ts';
 import type { Authorities } from './door.ts';
 
-/** Zones that are known already and read again in one look. */
-const AGAIN = 20;
+/** How many known zones are read again in each refresh. */
+const REREAD_COUNT = 20;
 
 /**
- * Certificates of the authorities that sign those of borders, of all zones that the store knows. Each look reads those of
- * new zones and of some that are known, in turn: it costs the same however many zones there are.
+ * The CA certificates that sign border certificates, for all zones in the zone store. Each refresh reads the new zones and
+ * a fixed number of known ones in rotation, so its cost does not grow with the number of zones.
  */
 export class AuthoritiesOfZones {
   readonly #s3: S3Client;
   readonly #bucket: string;
-  /** Read longest ago first; some zones have none, or none any more. */
+  /** Certificates by zone, least recently read first. `undefined` if the zone has no CA. */
   #known = new Map<string, string | undefined>();
 
   constructor(s3: S3Client, bucket: string) {
@@ -25,9 +25,9 @@ export class AuthoritiesOfZones {
     const zones = new Set(await listFolders({ s3: this.#s3 }, this.#bucket, 'zones/'));
     const known = [...this.#known].filter(([zone]) => zones.has(zone));
     const unknown = [...zones].filter((zone) => !this.#known.has(zone));
-    const again = known.slice(0, AGAIN).map(([zone]) => zone);
+    const again = known.slice(0, REREAD_COUNT).map(([zone]) => zone);
     const read = await Promise.all([...unknown, ...again].map((zone) => this.#read(zone)));
-    this.#known = new Map([...known.slice(AGAIN), ...read]);
+    this.#known = new Map([...known.slice(REREAD_COUNT), ...read]);
     return new Map(
       [...this.#known].flatMap(([zone, certificate]) =>
         certificate === undefined ? [] : [[zone, certificate]],

@@ -1,22 +1,22 @@
-/** What the worker of a zone may ask of Temporal: to work on the queue of its zone, and nothing else. */
+/** The Temporal calls that a zone's worker may make: only those needed to serve its own zone's task queue. */
 import protos from '@temporalio/proto';
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { zoneQueue } from '../../domain/queues.ts';
 
 const service = protos.temporal.api.workflowservice.v1;
 
-/** Who asks, and for what. */
+/** The authenticated caller of a request. */
 export interface Caller {
   readonly zone: string;
   readonly namespace: string;
-  /** Known to the proxies only: what is sealed with it was given by one of them. */
+  /** HMAC key for task tokens. Only the proxies know it, so a valid seal shows that a proxy issued the token. */
   readonly secret: Buffer;
   /** The secrets that a token may be sealed with: `secret`, and those of the proxy's other keys. */
   readonly accepted: readonly Buffer[];
 }
 
 export interface Call {
-  /** The request as Temporal shall see it; nothing where it is refused. */
+  /** Returns the request to forward to Temporal, or `undefined` to refuse it. */
   readonly request: (bytes: Buffer, caller: Caller) => Buffer | undefined;
   readonly response?: (bytes: Buffer, caller: Caller) => Buffer;
 }
@@ -24,30 +24,30 @@ export interface Call {
 interface Heartbeat {
   readonly taskQueue?: string | null;
 }
-interface Asked {
+interface DecodedRequest {
   readonly namespace?: string | null;
   readonly taskQueue?: { readonly name?: string | null } | string | null;
   readonly stickyTaskQueue?: string | null;
   readonly workerHeartbeat?: Heartbeat | readonly Heartbeat[] | null;
 }
 interface Message {
-  decode(bytes: Uint8Array): Asked;
+  decode(bytes: Uint8Array): DecodedRequest;
 }
 
-/** A request that names the namespace, and no queue but that of the caller's zone. */
-const ofItsQueue = (message: Message, mustName = false): Call => ({
+/** Allows a request that names the right namespace, and no task queue other than that of the caller's zone. */
+const forOwnQueue = (message: Message, mustName = false): Call => ({
   request(bytes, { zone, namespace }) {
-    const asked = message.decode(bytes);
-    const { taskQueue, stickyTaskQueue, workerHeartbeat } = asked;
+    const decoded = message.decode(bytes);
+    const { taskQueue, stickyTaskQueue, workerHeartbeat } = decoded;
     const queue = typeof taskQueue === 'string' ? taskQueue : taskQueue?.name;
     const named = [queue, stickyTaskQueue, ...[workerHeartbeat ?? []].flat().map((one) => one.taskQueue)];
     const queues = named.filter((name) => Boolean(name));
     const isItsOwn = queues.every((name) => name === zoneQueue(zone)) && (!mustName || queues.length > 0);
-    return asked.namespace === namespace && isItsOwn ? bytes : undefined;
+    return decoded.namespace === namespace && isItsOwn ? bytes : undefined;
   },
 });
 
-/** The first field of every message that bears a task token. Of a field that is there twice the last counts. */
+/** Replaces the task token, which is field 1 of every such message. In protobuf, a field's last occurrence wins. */
 const withToken = (bytes: Buffer, taskToken: Uint8Array): Buffer =>
   Buffer.concat([bytes, service.PollActivityTaskQueueResponse.encode({ taskToken }).finish()]);
 
@@ -55,23 +55,23 @@ const sealOf = (token: Uint8Array, { zone, secret }: Caller): Buffer =>
   createHmac('sha256', secret).update(`${zone}\n`).update(token).digest();
 const SEAL_BYTES = 32;
 
-/** An answer to a task that the caller was given. */
-const toItsTask = (message: {
+/** Allows a request only if its task token was issued to the caller's zone. */
+const forOwnTask = (message: {
   decode(bytes: Uint8Array): { readonly namespace?: string | null; readonly taskToken?: Uint8Array | null };
 }): Call => ({
   request(bytes, caller) {
     const { namespace, taskToken } = message.decode(bytes);
     const sealed = Buffer.from(taskToken ?? []);
     const [seal, token] = [sealed.subarray(0, SEAL_BYTES), sealed.subarray(SEAL_BYTES)];
-    const isGiven =
+    const hasValidSeal =
       seal.length === SEAL_BYTES &&
       caller.accepted.some((secret) => timingSafeEqual(seal, sealOf(token, { ...caller, secret })));
-    return isGiven && namespace === caller.namespace ? withToken(bytes, token) : undefined;
+    return hasValidSeal && namespace === caller.namespace ? withToken(bytes, token) : undefined;
   },
 });
 
 const poll: Call = {
-  ...ofItsQueue(service.PollActivityTaskQueueRequest, true),
+  ...forOwnQueue(service.PollActivityTaskQueueRequest, true),
   response(bytes, caller) {
     const { taskToken } = service.PollActivityTaskQueueResponse.decode(bytes);
     if (taskToken.length === 0) return bytes;
@@ -79,15 +79,15 @@ const poll: Call = {
   },
 };
 
-/** By their names in `temporal.api.workflowservice.v1.WorkflowService`; there are no others here. */
+/** The allowed methods of `temporal.api.workflowservice.v1.WorkflowService`. The proxy serves no others. */
 export const CALLS: Readonly<Record<string, Call>> = {
   GetSystemInfo: { request: (bytes) => bytes },
-  DescribeNamespace: ofItsQueue(service.DescribeNamespaceRequest),
+  DescribeNamespace: forOwnQueue(service.DescribeNamespaceRequest),
   PollActivityTaskQueue: poll,
-  RecordActivityTaskHeartbeat: toItsTask(service.RecordActivityTaskHeartbeatRequest),
-  RespondActivityTaskCompleted: toItsTask(service.RespondActivityTaskCompletedRequest),
-  RespondActivityTaskFailed: toItsTask(service.RespondActivityTaskFailedRequest),
-  RespondActivityTaskCanceled: toItsTask(service.RespondActivityTaskCanceledRequest),
-  RecordWorkerHeartbeat: ofItsQueue(service.RecordWorkerHeartbeatRequest),
-  ShutdownWorker: ofItsQueue(service.ShutdownWorkerRequest),
+  RecordActivityTaskHeartbeat: forOwnTask(service.RecordActivityTaskHeartbeatRequest),
+  RespondActivityTaskCompleted: forOwnTask(service.RespondActivityTaskCompletedRequest),
+  RespondActivityTaskFailed: forOwnTask(service.RespondActivityTaskFailedRequest),
+  RespondActivityTaskCanceled: forOwnTask(service.RespondActivityTaskCanceledRequest),
+  RecordWorkerHeartbeat: forOwnQueue(service.RecordWorkerHeartbeatRequest),
+  ShutdownWorker: forOwnQueue(service.ShutdownWorkerRequest),
 };

@@ -1,10 +1,10 @@
-/** Who may come in: borders, by the certificates that their zones' authorities gave them. */
+/** TLS client authentication for the zone proxy: it accepts borders, by certificates from their zones' CAs. */
 import { experimental, type ServerCredentials } from '@grpc/grpc-js';
 import { X509Certificate } from 'node:crypto';
 import type { PeerCertificate } from 'node:tls';
 import { OPERATORS_GROUP } from '../../domain/machines/zone-worker.ts';
 
-/** Certificates of the authorities `kubernetes`, by zone. */
+/** The `kubernetes` CA certificates, by zone. */
 export type Authorities = ReadonlyMap<string, string>;
 
 export interface Identity {
@@ -12,12 +12,12 @@ export interface Identity {
   readonly privateKey: Buffer;
 }
 
-/** What TLS verifies, and what it cannot know: of which zone an authority is. Zones come and go while it is open. */
+/** Supplies gRPC with the server certificate and the trusted CAs, and maps each CA to its zone. Both can change at runtime. */
 export class Door implements experimental.CertificateProvider {
   #identity: Identity;
   readonly #identityListeners = new Set<experimental.IdentityCertificateUpdateListener>();
   readonly #listeners = new Set<experimental.CaCertificateUpdateListener>();
-  /** Zones by the subjects of their authorities. */
+  /** Zones by the subject of their CA. */
   #zones: ReadonlyMap<string, string> = new Map();
   #known: experimental.CaCertificateUpdate | null = null;
 
@@ -25,17 +25,17 @@ export class Door implements experimental.CertificateProvider {
     this.#identity = identity;
   }
 
-  /** Credentials of a server that takes no client without a certificate of one of the zones. */
+  /** Server credentials that require a client certificate from one of the zones' CAs. */
   get credentials(): ServerCredentials {
     return experimental.createCertificateProviderServerCredentials(this, this, true);
   }
 
   /**
-   * Lets in whoever has a certificate of these; nobody where there are none. Its own stands in their place then, which has
-   * signed nothing: without any it would not even say who it is.
+   * Trusts exactly these CAs. If there are none, it trusts the proxy's own certificate, which has signed nothing: with an
+   * empty trust store, gRPC would not even present the server certificate.
    */
   admit(authorities: Authorities): void {
-    const own = [...authorities].filter(([zone, pem]) => isOf(zone, new X509Certificate(pem)));
+    const own = [...authorities].filter(([zone, pem]) => isCaOfZone(zone, new X509Certificate(pem)));
     this.#zones = new Map(own.map(([zone, pem]) => [new X509Certificate(pem).subject, zone]));
     const text = own.map(([, pem]) => pem.trim()).join('\n') || this.#identity.certificate.toString();
     if (text === this.#known?.caCertificate.toString()) return;
@@ -49,7 +49,7 @@ export class Door implements experimental.CertificateProvider {
     for (const listener of this.#identityListeners) listener(identity);
   }
 
-  /** The zone of whose border this is the certificate, which TLS has verified; nothing for any other machine. */
+  /** The zone of a border's certificate, which TLS has already verified. `undefined` for any other certificate. */
   zoneOf(certificate: PeerCertificate | undefined): string | undefined {
     if (certificate === undefined || certificate.subject.O !== OPERATORS_GROUP) return undefined;
     return this.#zones.get(new X509Certificate(certificate.raw).issuer);
@@ -71,6 +71,6 @@ export class Door implements experimental.CertificateProvider {
   }
 }
 
-/** An authority of one zone that lies in another's folder would open that. */
-const isOf = (zone: string, { subject }: X509Certificate): boolean =>
+/** Checks the CA's subject, so that a CA copied into another zone's folder gives no access to that zone. */
+const isCaOfZone = (zone: string, { subject }: X509Certificate): boolean =>
   subject.startsWith(`O=${zone}.`) && subject.endsWith('\nCN=kubernetes-ca');

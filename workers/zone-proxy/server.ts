@@ -16,7 +16,7 @@ export interface ZoneProxyOptions {
   /** `host:port` */
   readonly listen: string;
   readonly identity: Identity;
-  /** The way to Temporal. */
+  /** The gRPC client that is connected to Temporal. */
   readonly temporal: Client;
   readonly namespace: string;
   readonly apiKey?: string | undefined;
@@ -31,21 +31,26 @@ export interface ZoneProxy {
 }
 
 const SERVICE = '/temporal.api.workflowservice.v1.WorkflowService/';
-/** What Temporal may know of a client; the rest of what borders say of themselves ends here. */
-const PASSED_ON = ['client-name', 'client-version', 'supported-server-versions', 'supported-features'];
-/** A border that loses its power closes nothing: its polls would take tasks from the other borders for a minute more. */
+/** The request headers that are forwarded to Temporal. All others are dropped. */
+const FORWARDED_HEADERS = [
+  'client-name',
+  'client-version',
+  'supported-server-versions',
+  'supported-features',
+];
+/** A border that loses power closes no connection. Without keepalives its polls would swallow tasks for another minute. */
 const KEEPALIVE = { 'grpc.keepalive_time_ms': 5_000, 'grpc.keepalive_timeout_ms': 15_000 };
-const asItIs = (bytes: Buffer): Buffer => bytes;
+const passThrough = (bytes: Buffer): Buffer => bytes;
 
 /**
- * Stands between borders and Temporal, which itself knows no queue that is closed to anybody: each may work on the queue
- * of its own zone. It keeps nothing, so there may be several of the same key.
+ * Starts a gRPC proxy between borders and Temporal. Temporal has no access control per task queue, so the proxy restricts
+ * each border to its own zone's queue. It is stateless: replicas only need to share the key.
  */
 export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProxy> {
-  const door = new Door(options.identity);
+  const certificates = new Door(options.identity);
   const secrets = new TokenSecrets(options.identity);
   const server = new Server(KEEPALIVE);
-  const about = { requestStream: false, responseStream: false, requestSerialize: asItIs } as const;
+  const about = { requestStream: false, responseStream: false, requestSerialize: passThrough } as const;
   const names = Object.keys(CALLS);
   server.addService(
     Object.fromEntries(
@@ -54,55 +59,57 @@ export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProx
         {
           ...about,
           path: SERVICE + name,
-          requestDeserialize: asItIs,
-          responseSerialize: asItIs,
-          responseDeserialize: asItIs,
+          requestDeserialize: passThrough,
+          responseSerialize: passThrough,
+          responseDeserialize: passThrough,
         },
       ]),
     ),
-    Object.fromEntries(names.map((name) => [name, passOn(name, CALLS[name]!, door, secrets, options)])),
+    Object.fromEntries(
+      names.map((name) => [name, forward(name, CALLS[name]!, certificates, secrets, options)]),
+    ),
   );
-  const port = await promisify(server.bindAsync.bind(server))(options.listen, door.credentials);
+  const port = await promisify(server.bindAsync.bind(server))(options.listen, certificates.credentials);
   return {
     port,
-    admit: (authorities) => door.admit(authorities),
+    admit: (authorities) => certificates.admit(authorities),
     present(identity) {
       secrets.add(identity);
-      door.present(identity);
+      certificates.present(identity);
     },
     close: () => server.forceShutdown(),
   };
 }
 
-function passOn(
+function forward(
   name: string,
-  { request, response = asItIs }: Call,
-  door: Door,
+  { request, response = passThrough }: Call,
+  certificates: Door,
   secrets: TokenSecrets,
   { temporal, namespace, apiKey }: ZoneProxyOptions,
 ): handleUnaryCall<Buffer, Buffer> {
   return (call, answer) => {
-    const zone = door.zoneOf(call.getAuthContext()?.sslPeerCertificate);
+    const zone = certificates.zoneOf(call.getAuthContext()?.sslPeerCertificate);
     const caller: Caller = {
       zone: zone ?? '',
       namespace,
       secret: secrets.current,
       accepted: secrets.accepted,
     };
-    const asked = zone === undefined ? undefined : request(call.request, caller);
-    if (asked === undefined)
+    const allowed = zone === undefined ? undefined : request(call.request, caller);
+    if (allowed === undefined)
       return answer({
         code: status.PERMISSION_DENIED,
-        details: `Cannot ${name}: a border works on the queue of its own zone`,
+        details: `Cannot ${name}: a border may only use the task queue of its own zone`,
       });
     const metadata = metadataOf(call, namespace, apiKey);
     const options = { deadline: call.getDeadline() };
     const passed = temporal.makeUnaryRequest(
-      ...([SERVICE + name, asItIs, asItIs, asked, metadata, options] as const),
+      ...([SERVICE + name, passThrough, passThrough, allowed, metadata, options] as const),
       (error: ServiceError | null, bytes?: Buffer) =>
         error ? answer(error) : answer(null, response(bytes ?? Buffer.alloc(0), caller)),
     );
-    // A task that is given to nobody would be lost until it times out.
+    // Cancel the poll upstream too. A task delivered to a closed call would be lost until it times out.
     call.on('cancelled', () => passed.cancel());
   };
 }
@@ -113,7 +120,7 @@ function metadataOf(
   apiKey: string | undefined,
 ): Metadata {
   const passed = new Metadata();
-  for (const key of PASSED_ON) for (const value of metadata.get(key)) passed.add(key, value);
+  for (const key of FORWARDED_HEADERS) for (const value of metadata.get(key)) passed.add(key, value);
   passed.set('temporal-namespace', namespace);
   if (apiKey !== undefined) passed.set('authorization', `Bearer ${apiKey}`);
   return passed;
