@@ -1,6 +1,7 @@
 /**
  * Runs as `zonewright-presence.service` on a worker node. Registers the node's serving pods in the discovery etcd, and
- * runs the services that are systemd units. If every node has a router, the router agent shares this process to save memory.
+ * runs the services that are systemd units. If every node has a router, the router agent shares this process, which
+ * saves memory.
  */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';

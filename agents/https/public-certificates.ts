@@ -64,7 +64,7 @@ export class PublicCertificates {
     this.#lease = lease;
   }
 
-  /** Installs what other borders have ordered and, if it holds the lock, orders one due certificate. Returns when to rerun. */
+  /** Installs missing certificates. The lock holder also orders one that is due. Returns when to run again. */
   async round(): Promise<number | undefined> {
     const { below } = await readBelow(this.#session.client, [SERVICES, HTTPS, ROUTERS]);
     const at = (prefix: string) => below.get(prefix) ?? [];

@@ -68,7 +68,7 @@ export class ServiceUnits {
     setTimeout(this.#requeue, pause).unref();
   }
 
-  /** Starts, replaces or stops a unit. One that already runs for the same pod keeps running, even across agent restarts. */
+  /** Starts, replaces or stops a unit. A unit that already runs for the same pod survives an agent restart. */
   async #reconcileUnit(unit: string, instance: Instance | undefined): Promise<void> {
     const path = `${SYSTEMD}/${unit}.d`;
     const text = instance && (await this.#renderDropIn(instance));
