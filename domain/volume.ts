@@ -4,18 +4,14 @@ import { text, wholeNumber } from './zone/spec/fields.ts';
 /** EBS volume settings. Omitted fields take the default of the image or of EC2. */
 const volume = z
   .strictObject({
-    sizeGib: wholeNumber(8, 16_384)
-      .optional()
-      .meta({
-        description:
-          'Size in GiB. Default: 16 for the root volume of a border, 32 for a director and 64 for a worker node; 20 for "etcdVolume"; 100 for "dataVolume".',
-      }),
-    type: z
-      .enum(['gp3', 'io2'], { error: '"gp3" or "io2"' })
-      .optional()
-      .meta({
-        description: 'EBS volume type. Default: the image’s type for a root volume, otherwise "gp3".',
-      }),
+    sizeGib: wholeNumber(8, 16_384).optional().meta({
+      description:
+        'Size in GiB. Default: 16 for the root volume of a border, 32 for a director and 64 for a worker node; 20 for "etcdVolume"; 100 for "dataVolume".',
+    }),
+    type: z.enum(['gp3', 'io2'], { error: '"gp3" or "io2"' }).optional().meta({
+      description:
+        'EBS volume type. Default: the image’s type for a root volume, otherwise the EC2 default, gp2.',
+    }),
     iops: wholeNumber(100, 80_000)
       .optional()
       .meta({ description: 'Provisioned IOPS. Required for io2. Default for gp3: 3000.' }),

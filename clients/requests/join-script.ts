@@ -7,6 +7,7 @@ import type { Readable } from 'node:stream';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { ClientError, EXIT } from '../../connections/errors.ts';
 import { readText } from '../../connections/zone-store.ts';
+import { displayText } from '../../domain/display-text.ts';
 import { recipeKey } from '../../domain/image/archive.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../domain/errors.ts';
@@ -75,7 +76,7 @@ export async function prepareJoinScript(
       `other changes to ${plan.zone} wait for this join, until ${moment(expiresAt)} at the latest`,
       table(
         ['step', 'kind', 'does'],
-        plan.steps.map(({ step, kind, summary }) => [step, kind, summary]),
+        plan.steps.map(({ step, kind, summary }) => [step, kind, displayText(summary)]),
       ),
     ].join('\n'),
     document: plan,

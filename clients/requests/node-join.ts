@@ -1,4 +1,5 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
+import { displayText } from '../../domain/display-text.ts';
 import { costsText, monthlyCosts, type Costs } from '../../domain/costs.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import {
@@ -140,7 +141,7 @@ function requestOf(
 
 export function joinText({ machine, domain, imageId, steps, hash }: JoinPlan, costs: Costs): string {
   const { name, instanceType, availabilityZone, privateIp, podCidr } = machine;
-  const rows = steps.map(({ step, kind, summary }) => [step, kind, summary]);
+  const rows = steps.map(({ step, kind, summary }) => [step, kind, displayText(summary)]);
   const pods = podCidr === undefined ? '' : `, pods ${podCidr}`;
   return [
     `${name} joins ${domain}: ${instanceType} in ${availabilityZone} at ${privateIp}${pods}, image ${imageId}, plan ${hash.slice(0, 12)}`,

@@ -5,7 +5,7 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { hostedIndices } from '../../domain/zone/dns/delegation.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import { type ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { listManifests } from './manifests.ts';
 
 type Context = Pick<ZonewrightContext, 'name' | 'environment' | 'store'>;

@@ -1,5 +1,6 @@
 /** Starts, reads and stops a zone's watch: the workflow that automatically replaces failed machines. */
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import { displayText } from '../../domain/display-text.ts';
 import { duration } from '../../domain/durations.ts';
 import { moment } from '../../domain/text/time.ts';
 import {
@@ -71,7 +72,7 @@ export const watchedLines = (watched: Watched): string[] => [
     (one) =>
       `${one.machine} is ${stateText(one)} since ${moment(one.since)} UTC${failureSuffix(watched.failed[one.instanceId])}`,
   ),
-  ...[watched.because, watched.unhealthy].flatMap((line) => line ?? []),
+  ...[watched.because, watched.unhealthy].flatMap((line) => line ?? []).map(displayText),
 ];
 
 const failureSuffix = (failure: string | undefined): string =>

@@ -4,6 +4,7 @@
  */
 import { isCancellation, scheduleActivity, TemporalFailure } from '@temporalio/workflow';
 import type { HandlerInput } from '../../activities/runtime/handler-types.ts';
+import { displayText } from '../../domain/display-text.ts';
 import { ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import { dependenciesOf, layersOf, resolveOutputs, type PlannedStep, type Refs } from '../../domain/plan.ts';
 import { RELEASE } from '../../domain/release.ts';
@@ -84,7 +85,9 @@ async function applySteps(
   mustBeApproved(operation);
   const refs = new Map<string, Ref>(options.refs ?? []);
   if (options.inRuns) for (const [step, ref] of madeBefore(operation)) refs.set(step, ref);
-  const steps = all.filter(({ step }) => !refs.has(step));
+  const steps = all
+    .filter(({ step }) => !refs.has(step))
+    .map((step) => ({ ...step, summary: displayText(step.summary) }));
   let begun = 0;
   const running = new Map<string, Promise<void>>();
   const lowest = operation.undos.nextLayer;

@@ -38,7 +38,7 @@ export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
   runOperation(operations.PromoteZone, raw, async (operation, input) => {
     const plan = await planned(operation, 'PromoteZone', input);
     const { zone, from, to, share, checks = [], environment } = plan;
-    await approve(operation, plan.hash, leadingText(plan).replace('leading', 'lead'));
+    await approve(operation, plan.hash, leadingText(plan).replace('routing', 'route'));
     const noteOf = (where: Pick<EnvironmentRecord, 'promoted' | 'shares' | 'promotion'>) => ({
       bucket: input.bucket,
       operation: operation.id,

@@ -1,6 +1,7 @@
 /** The zone watch's state, and how it is published to the memo and the Temporal UI. */
 import { ApplicationFailure, setCurrentDetails, upsertMemo, workflowInfo } from '@temporalio/workflow';
 import { z } from 'zod';
+import { displayText } from '../../domain/display-text.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { watchRulesSchema, type Watched } from '../../domain/zone/operations/watch.ts';
@@ -72,6 +73,6 @@ function show({ off, failed, because, unhealthy }: Watched): void {
     const why = failed[one.instanceId];
     return `- ${one.machine} is ${stateText(one)}${why === undefined ? '' : `, and was not replaced: ${escapeMarkdown(why)}`}`;
   });
-  const notes = [because, unhealthy].flatMap((note) => (note ? [escapeMarkdown(note)] : []));
+  const notes = [because, unhealthy].flatMap((note) => (note ? [escapeMarkdown(displayText(note))] : []));
   setCurrentDetails([...lines, ...notes].join('\n') || 'all machines are running');
 }

@@ -19,6 +19,7 @@ import {
   TemporalFailure,
   upsertSearchAttributes,
 } from '@temporalio/workflow';
+import { displayText } from '../../domain/display-text.ts';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { watcher } from '../../domain/operations/row.ts';
@@ -72,7 +73,8 @@ async function watch(state: WatchState): Promise<WatchState | undefined> {
     sayNews(watchedOf(state, judged.because, monitor.unhealthy));
     // Results from before a replacement are stale afterwards, so the next run starts over.
     if (judged.replace !== undefined) return replaceWhileMonitoring(state, monitor, judged.replace);
-    if (judged.ask !== undefined) state = await requestApproval(state, judged.ask, judged.because ?? '');
+    if (judged.ask !== undefined)
+      state = await requestApproval(state, judged.ask, displayText(judged.because ?? ''));
     state = await checkDriftWhenDue(state);
   }
   return state;

@@ -143,11 +143,11 @@ export const namesStep = (plan: PromotePlan): PlannedStep => ({
   plan: { hostedZoneId: plan.hostedZoneId, records: withChecks(plan.records), before: [...plan.before] },
 });
 
-/** `leading *.prod.example.com from zone02 to zone03` */
+/** For example `routing *.prod.example.com from zone02 to zone03` */
 export const leadingText = ({ environment, from, to = 'nowhere', share }: PromotePlan): string =>
   share === undefined
-    ? `leading *.${environment}${from === undefined ? '' : ` from ${from}`} to ${to}`
-    : `leading *.${environment} to ${to} for ${share} % of those who come, to ${from} for the others`;
+    ? `routing *.${environment}${from === undefined ? '' : ` from ${from}`} to ${to}`
+    : `routing ${share} % of the traffic for *.${environment} to ${to}, and the rest to ${from}`;
 
 /** How long resolvers may still cache the old records. */
 export const forgottenAfterSeconds = ({ before }: PromotePlan): number =>

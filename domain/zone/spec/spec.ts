@@ -230,7 +230,6 @@ export const zoneFileSchema = fields.partial({ zone: true });
 export type ZoneSpec = z.output<typeof zoneSpecSchema>;
 export type ZoneSpecInput = z.input<typeof zoneSpecSchema>;
 
-export { zoneName };
 /** `zone03.prod.example.com` */
 export const zoneDomain = (spec: Pick<ZoneSpec, 'environment' | 'zone'>): string =>
   `${zoneName(spec.zone)}.${spec.environment.domain}`;
