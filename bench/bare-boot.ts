@@ -1,4 +1,4 @@
-/** The baseline of machines: the source image in a systemd container with nothing around it. */
+/** The baseline of the boot benchmark: the source image in a systemd container, without cloud-init or network. */
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { imagesFolder, sandboxHome } from '../sandbox/state.ts';
 const MARK = 'Reached target multi-user.target';
 const UNSHARED = 'mount -t overlay overlay -o "$1" "$2"; shift 2; exec systemd-nspawn "$@"';
 
-/** Seconds from the start of the process until it is multi-user; nothing of it is left. */
+/** Returns the seconds until the container reaches multi-user.target, and removes the container. */
 export async function bareBoot(limitMs: number): Promise<number> {
   const home = sandboxHome();
   const layer = new ImageStore(imagesFolder(home)).images.find((image) => image.public)?.layers[0];
@@ -40,23 +40,23 @@ async function bootUntilMark(args: readonly string[], limitMs: number): Promise<
   );
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();
   child.once('close', () => end());
-  let said = '';
+  let output = '';
   const { promise, resolve, reject } = Promise.withResolvers<number>();
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => {
-      said += stripVTControlCharacters(text);
-      if (said.includes(MARK)) resolve((performance.now() - began) / 1000);
+      output += stripVTControlCharacters(text);
+      if (output.includes(MARK)) resolve((performance.now() - began) / 1000);
     });
   }
   const fail = (): void =>
-    reject(new Error(`Cannot boot bare: expected "${MARK}", got: ${said.slice(-800)}`));
+    reject(new Error(`Cannot boot bare: expected "${MARK}", got: ${output.slice(-800)}`));
   child.once('close', fail);
   const timer = setTimeout(fail, limitMs);
   try {
     return await promise;
   } finally {
     clearTimeout(timer);
-    // The manager ends with the machine's first process, or itself where that has not begun.
+    // systemd-nspawn exits when the container's init does. If init has not started, kill systemd-nspawn itself.
     signal(child.pid === undefined ? undefined : (initOf(child.pid) ?? child.pid), 'SIGKILL');
     await ended;
   }

@@ -1,7 +1,8 @@
-/** The benches, as a person meets things. Adding one is a file and a row here. */
+/** All benchmarks, in the order in which they run. List a new one here, and give it a section in `sections.ts`. */
 import { backup, largeBackup } from './benches/backup.ts';
 import { boot } from './benches/boot.ts';
 import { commands } from './benches/commands.ts';
+import { histories } from './benches/histories.ts';
 import { hollowRoll, largeRoll } from './benches/hollow-roll.ts';
 import { logs } from './benches/logs.ts';
 import { monitoring } from './benches/monitoring.ts';
@@ -30,6 +31,7 @@ export const BENCHES: readonly Bench[] = [
   backup,
   largeBackup,
   pack,
+  histories,
   temporal,
   commands,
 ];

@@ -1,4 +1,4 @@
-/** Which calls to AWS there were, as the front logged them. */
+/** Reads and counts the AWS calls that the sandbox's AWS API proxy has logged. */
 import type { SandboxState } from '../sandbox/state.ts';
 
 interface Call {
@@ -7,18 +7,19 @@ interface Call {
   readonly action: string;
   readonly status: number;
   readonly identity?: string;
-  /** Of S3: bucket and key. */
+  /** For S3 calls: the bucket and key. */
   readonly path?: string;
 }
 
 /** Calls after the one with this sequence number. */
 export async function callsSince({ awsEndpoint }: SandboxState, sequence: number): Promise<readonly Call[]> {
   const response = await fetch(`${awsEndpoint}/_sandbox/calls?since=${sequence}`);
-  if (!response.ok) throw new Error(`Cannot read the log of calls: the front answers ${response.status}`);
+  if (!response.ok)
+    throw new Error(`Cannot read the call log: the AWS API proxy returned ${response.status}`);
   return (await response.json()) as Call[];
 }
 
-/** Those of workers and people, not of machines under their own roles: how many to S3, and how many to all else. */
+/** Counts the S3 calls and the other calls of Temporal workers and the CLI. Calls made by machines are left out. */
 export function ownCalls(calls: readonly Pick<Call, 'service' | 'identity'>[]) {
   const own = calls.filter(({ identity = '' }) => !/\/i-[0-9a-f]+$/.test(identity));
   const s3 = own.filter(({ service }) => service === 's3').length;
@@ -27,7 +28,7 @@ export function ownCalls(calls: readonly Pick<Call, 'service' | 'identity'>[]) {
 
 export const lastSequence = (calls: readonly Call[]): number => calls.at(-1)?.sequence ?? 0;
 
-/** What a call does: reading, making, changing, removing. */
+/** Classes of AWS actions. An action that matches none counts as `change`. */
 const CLASSES: readonly (readonly [name: string, action: RegExp])[] = [
   ['read', /^(Describe|Get|List|Head|Lookup|Test)/],
   ['remove', /^(Delete|Terminate|Release|Deregister|Detach|Disassociate|Revoke|Remove)/],

@@ -1,4 +1,4 @@
-/** Runs the command line as a person does: a process of its own, whose progress is read as it is said. */
+/** Runs the CLI in a child process, and timestamps each line of its progress output. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -7,12 +7,12 @@ const ROOT = join(import.meta.dirname, '..');
 
 const running = new Set<ChildProcess>();
 
-/** Ends the commands that are at work. */
+/** Terminates the commands that are still running. */
 export function endChildren(): void {
   for (const child of running) child.kill('SIGTERM');
 }
 
-export interface SaidLine {
+export interface OutputLine {
   readonly text: string;
   /** Seconds since the process was started. */
   readonly at: number;
@@ -20,11 +20,14 @@ export interface SaidLine {
 
 export interface CliRun {
   readonly seconds: number;
-  readonly lines: readonly SaidLine[];
+  readonly lines: readonly OutputLine[];
   readonly stdout: string;
 }
 
-/** The same path as an npm script takes, without npm itself. @throws {Error} with its last lines, when it fails */
+/**
+ * Runs a command through the same bootstrap as the npm scripts.
+ * @throws {Error} with the last lines of output if the command fails
+ */
 export async function runCli(args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<CliRun> {
   const began = performance.now();
   const since = (): number => (performance.now() - began) / 1000;
@@ -35,7 +38,7 @@ export async function runCli(args: readonly string[], env: NodeJS.ProcessEnv = {
   });
   running.add(child);
   child.once('close', () => running.delete(child));
-  const lines: SaidLine[] = [];
+  const lines: OutputLine[] = [];
   createInterface({ input: child.stderr }).on('line', (text) => lines.push({ text, at: since() }));
   let stdout = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => void (stdout += text));
@@ -45,6 +48,6 @@ export async function runCli(args: readonly string[], env: NodeJS.ProcessEnv = {
   if (status === 0) return { seconds: since(), lines, stdout };
   const end = lines.slice(-15).map(({ text }) => text);
   throw new Error(
-    `zonewright ${args.join(' ')} ended with ${status}, expected 0; it said:\n${end.join('\n')}`,
+    `zonewright ${args.join(' ')} exited with ${status}, expected 0; last output:\n${end.join('\n')}`,
   );
 }

@@ -1,4 +1,4 @@
-/** What the history of an operation tells of its costs: events, bytes, and how long each activity took. */
+/** Reads an operation's cost from its Temporal history: events, bytes and the duration of each activity. */
 import type { Client } from '@temporalio/client';
 import { loadContext } from '../connections/contexts.ts';
 import { connectTemporal } from '../connections/temporal.ts';
@@ -11,7 +11,7 @@ export interface OperationFigures {
   readonly activities: readonly ActivityInterval[];
 }
 
-/** From being scheduled to its end, retries included; seconds since the workflow began. */
+/** An activity from scheduling to completion, including retries, in seconds since the workflow started. */
 export interface ActivityInterval {
   readonly type: string;
   readonly summary: string;
@@ -25,8 +25,8 @@ type Events = NonNullable<
 >;
 type Event = Events[number];
 
-/** Of the last run with this id, which must have ended. */
-export async function figuresOf(client: Client, workflowId: string): Promise<OperationFigures> {
+/** Reads the latest run with this workflow id. The run must have ended. */
+export async function readOperationFigures(client: Client, workflowId: string): Promise<OperationFigures> {
   const handle = client.workflow.getHandle(workflowId);
   const { events = [] } = (await handle.fetchHistory()) as { events?: Events };
   const description = await handle.describe();
@@ -72,7 +72,7 @@ function summaryOf({ userMetadata }: Event): string {
   return data ? String(JSON.parse(Buffer.from(data).toString('utf8'))) : '';
 }
 
-/** Seconds from the first scheduled to the last ended of those that match; nothing where none does. */
+/** Seconds from the first start to the last end of the matching activities, or undefined if none matches. */
 export function stage(
   { activities }: OperationFigures,
   matches: (activity: ActivityInterval) => boolean,
@@ -82,20 +82,20 @@ export function stage(
   return Math.max(...found.map(({ to }) => to)) - Math.min(...found.map(({ from }) => from));
 }
 
-/** Figures of the only operation of this type that the sandbox has seen. */
-export async function lastOf(type: string): ReturnType<typeof figuresOf> {
+/** Reads the figures of the most recent operation of this workflow type. */
+export async function latestOperation(type: string): ReturnType<typeof readOperationFigures> {
   const client = await connectTemporal(loadContext());
   try {
     for await (const { workflowId } of client.workflow.list({ query: `WorkflowType = '${type}'` }))
-      return await figuresOf(client, workflowId);
+      return await readOperationFigures(client, workflowId);
     throw new Error(`Cannot find the history of ${type}: expected one in a new sandbox`);
   } finally {
     await client.connection.close();
   }
 }
 
-/** Seconds of an operation in which none of these activities was open. */
-export function beyond({ seconds, activities }: OperationFigures, types: RegExp): number {
+/** Seconds of an operation during which no activity of these types was running. */
+export function secondsOutside({ seconds, activities }: OperationFigures, types: RegExp): number {
   let [covered, until] = [0, 0];
   for (const { from, to } of activities.filter(({ type }) => types.test(type))) {
     covered += Math.max(0, to - Math.max(from, until));

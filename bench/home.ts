@@ -1,4 +1,4 @@
-/** The sandbox that benches run in: one of their own, so that nobody's work is measured with it or lost. */
+/** Benchmarks use a separate sandbox, so that they neither measure nor destroy the user's own. */
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { join } from 'node:path';
@@ -11,21 +11,21 @@ const DEFAULT_HOME = '/var/lib/zonewright/bench';
 const CLI = join(import.meta.dirname, '../clients/cli/main.ts');
 
 /**
- * Points this process and those that it starts to the benches' sandbox.
- * @throws {Error} when one is up there
+ * Points this process and its children at the benchmark sandbox.
+ * @throws {Error} if that sandbox is already running
  */
 export function useBenchHome(): string {
   const home = (process.env['ZONEWRIGHT_SANDBOX_HOME'] ??= DEFAULT_HOME);
   process.env['ZONEWRIGHT_CONTEXT'] = 'sandbox';
   if (readState(home) === undefined) return home;
   throw new Error(
-    `Cannot measure in "${home}": a sandbox is up there, expected none; run: ZONEWRIGHT_SANDBOX_HOME=${home} zonewright sandbox down`,
+    `Cannot measure in "${home}": a sandbox is already running there; run: ZONEWRIGHT_SANDBOX_HOME=${home} zonewright sandbox down`,
   );
 }
 
 /**
- * A run that is ended leaves no sandbox: it is taken down by a process that outlives this one, since this one may hold
- * the sandbox's lock.
+ * Takes the sandbox down if the run is interrupted. A detached process does this, because this process may hold the
+ * sandbox's lock.
  */
 export function takeDownOnSignal(): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
@@ -36,7 +36,7 @@ export function takeDownOnSignal(): void {
     });
 }
 
-/** Gives `body` a sandbox and takes it down afterwards, whatever happens. */
+/** Runs `body` with a sandbox, and takes the sandbox down afterwards, also on failure. */
 export async function withSandbox<T>(
   body: (state: SandboxState) => Promise<T>,
   options: Pick<UpOptions, 'workers'> = {},

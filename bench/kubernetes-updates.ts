@@ -1,4 +1,4 @@
-/** What Kubernetes by itself and Argo Rollouts make of an update: the same pods behind a Service, as kube-proxy leads to them. */
+/** Baselines for rollouts: updates the same pods with a Deployment or an Argo Rollout, behind a Service and kube-proxy. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetch } from 'undici';
 import { connectionsTo, type KubernetesAccess } from '../activities/cloud/kubernetes/client.ts';
@@ -8,7 +8,7 @@ import { nodeOf } from '../test/agents/discovery-fixture.ts';
 import type { HollowZone } from '../test/services/hollow-zone.ts';
 
 const PORT = 8080;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 const ARGO = 'argoproj.io';
 
 interface Workload {
@@ -25,9 +25,9 @@ interface Workload {
 interface Kind {
   readonly kind: string;
   readonly apiVersion: string;
-  /** What of its specification is its own, for pods behind a Service of this name. */
+  /** The kind-specific fields of the spec, given the name of the Service. */
   readonly strategy: (service: string) => object;
-  /** Beside that the controller has seen what was asked for. */
+  /** Whether the update is complete. The caller checks `observedGeneration`. */
   readonly isDone: (status: NonNullable<Workload['status']>, replicas: number) => boolean;
 }
 
@@ -59,7 +59,7 @@ export class KubernetesUpdates {
     this.#access = access;
   }
 
-  /** Starts kube-proxy and, where it is compared, the controller of Argo Rollouts. */
+  /** Starts kube-proxy, and the Argo Rollouts controller if `kinds` includes a Rollout. */
   static async start(zone: HollowZone, kinds: readonly Kind[]): Promise<KubernetesUpdates> {
     const updates = new KubernetesUpdates(zone.access.kubernetes);
     const kubeconfig = `--kubeconfig=${zone.kubeconfig}`;
@@ -83,15 +83,15 @@ export class KubernetesUpdates {
     return updates;
   }
 
-  /** Starts instances that are not there yet, and returns once they answer. */
+  /** Creates the Service and the workload, and waits until the Service responds. */
   async begin(kind: Kind, replicas: number): Promise<void> {
     const name = nameOf(kind, replicas);
     const selector = { app: name };
-    await this.#ask('POST', '/api/v1/namespaces/default/services', {
+    await this.#request('POST', '/api/v1/namespaces/default/services', {
       metadata: { name },
       spec: { selector, ports: [{ port: 80, targetPort: PORT }] },
     });
-    await this.#ask('POST', pathOf(kind), {
+    await this.#request('POST', pathOf(kind), {
       apiVersion: kind.apiVersion,
       kind: kind.kind,
       metadata: { name },
@@ -100,48 +100,48 @@ export class KubernetesUpdates {
     await this.#done(kind, replicas);
     const url = await this.#url(name);
     while (!(await fetch(url, { signal: AbortSignal.timeout(1_000) }).catch(() => undefined))?.ok)
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
   }
 
-  /** Brings all to another version under load, until its controller says that it is done; requests count until old ones are gone. */
+  /** Updates all pods under load. The time ends when the controller reports completion; requests count until the old pods are gone. */
   async update(kind: Kind, replicas: number, version: number, rate: number): Promise<Update> {
     const name = nameOf(kind, replicas);
     const load = startLoad({ url: await this.#url(name), rate, keepAlive: true });
     const began = performance.now();
-    await this.#ask('PATCH', `${pathOf(kind)}/${name}`, { spec: template(name, version) });
+    await this.#request('PATCH', `${pathOf(kind)}/${name}`, { spec: template(name, version) });
     await this.#done(kind, replicas);
     const seconds = (performance.now() - began) / 1_000;
-    while ((await this.#read(kind, replicas)).status?.replicas !== replicas) await sleep(LOOK_MS * 10);
+    while ((await this.#read(kind, replicas)).status?.replicas !== replicas) await sleep(POLL_MS * 10);
     const { sent, failed } = await load.stop();
     return { seconds, sent, failed };
   }
 
   async #url(name: string): Promise<string> {
-    const { spec } = (await this.#ask('GET', `/api/v1/namespaces/default/services/${name}`)) as {
+    const { spec } = (await this.#request('GET', `/api/v1/namespaces/default/services/${name}`)) as {
       spec: { clusterIP: string };
     };
     return `http://${spec.clusterIP}/`;
   }
 
   async #read(kind: Kind, replicas: number): Promise<Workload> {
-    return (await this.#ask('GET', `${pathOf(kind)}/${nameOf(kind, replicas)}`)) as Workload;
+    return (await this.#request('GET', `${pathOf(kind)}/${nameOf(kind, replicas)}`)) as Workload;
   }
 
-  /** As `kubectl rollout status` and its like look at it. */
+  /** Waits for completion, by the same criteria as `kubectl rollout status`. */
   async #done(kind: Kind, replicas: number): Promise<void> {
     for (;;) {
       const { metadata, status } = await this.#read(kind, replicas);
-      const isSeen = Number(status?.observedGeneration) === metadata.generation;
-      if (status && isSeen && kind.isDone(status, replicas)) return;
-      await sleep(LOOK_MS);
+      const isObserved = Number(status?.observedGeneration) === metadata.generation;
+      if (status && isObserved && kind.isDone(status, replicas)) return;
+      await sleep(POLL_MS);
     }
   }
 
-  /** A kind of Argo's as far as its controller needs the API server to know it. */
+  /** Creates a minimal CustomResourceDefinition that the Argo controller needs. */
   #define(plural: string, kind: string): Promise<unknown> {
     const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
     const version = { name: 'v1alpha1', served: true, storage: true, schema };
-    return this.#ask('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
+    return this.#request('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
       metadata: { name: `${plural}.${ARGO}` },
       spec: {
         group: ARGO,
@@ -152,7 +152,7 @@ export class KubernetesUpdates {
     });
   }
 
-  async #ask(method: string, path: string, body?: object): Promise<unknown> {
+  async #request(method: string, path: string, body?: object): Promise<unknown> {
     const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
     const answer = await fetch(new URL(path, this.#access.server), {
       method,

@@ -1,4 +1,4 @@
-/** Launches one instance from an AMI in a network of its own, by plain calls to the front. */
+/** Launches one instance in a new VPC with plain EC2 calls. */
 import {
   AttachInternetGatewayCommand,
   CreateInternetGatewayCommand,
@@ -18,17 +18,20 @@ import type { SandboxState } from '../sandbox/state.ts';
 
 const POLL_MS = 50;
 
-export interface Ground {
+export interface LaunchTarget {
   readonly imageId: string;
   readonly subnetId: string;
   readonly securityGroupId: string;
 }
 
-export const ec2Of = ({ region, awsEndpoint, accessKeyId, secretAccessKey }: SandboxState): EC2Client =>
+export const ec2Client = ({ region, awsEndpoint, accessKeyId, secretAccessKey }: SandboxState): EC2Client =>
   new EC2Client({ region, endpoint: awsEndpoint, credentials: { accessKeyId, secretAccessKey } });
 
-/** A VPC with one public subnet, and the sandbox's source image. */
-export async function makeGround(ec2: EC2Client, { sourceImageName }: SandboxState): Promise<Ground> {
+/** Creates a VPC with one public subnet, and finds the sandbox's source image. */
+export async function createLaunchTarget(
+  ec2: EC2Client,
+  { sourceImageName }: SandboxState,
+): Promise<LaunchTarget> {
   const named = { Filters: [{ Name: 'name', Values: [sourceImageName] }] };
   const imageId = (await ec2.send(new DescribeImagesCommand(named))).Images?.[0]?.ImageId ?? '';
   const VpcId = (await ec2.send(new CreateVpcCommand({ CidrBlock: '10.250.0.0/24' }))).Vpc?.VpcId ?? '';
@@ -45,11 +48,11 @@ export async function makeGround(ec2: EC2Client, { sourceImageName }: SandboxSta
   return { imageId, subnetId: subnet.Subnet?.SubnetId ?? '', securityGroupId };
 }
 
-/** Id of a new instance with an address to reach the world by; returns as soon as the call does. */
-export async function runInstance(ec2: EC2Client, ground: Ground, userData: string): Promise<string> {
+/** Launches an instance with a public address, and returns its id without waiting for the boot. */
+export async function runInstance(ec2: EC2Client, target: LaunchTarget, userData: string): Promise<string> {
   const { Instances } = await ec2.send(
     new RunInstancesCommand({
-      ImageId: ground.imageId,
+      ImageId: target.imageId,
       InstanceType: 't3.medium',
       MinCount: 1,
       MaxCount: 1,
@@ -58,8 +61,8 @@ export async function runInstance(ec2: EC2Client, ground: Ground, userData: stri
         {
           DeviceIndex: 0,
           AssociatePublicIpAddress: true,
-          SubnetId: ground.subnetId,
-          Groups: [ground.securityGroupId],
+          SubnetId: target.subnetId,
+          Groups: [target.securityGroupId],
         },
       ],
     }),
@@ -67,18 +70,18 @@ export async function runInstance(ec2: EC2Client, ground: Ground, userData: stri
   return Instances?.[0]?.InstanceId ?? '';
 }
 
-/** @throws {Error} when it takes longer than `limitMs` */
-export async function until(what: string, limitMs: number, look: () => Promise<boolean>): Promise<void> {
+/** Polls until the condition holds. @throws {Error} after `limitMs` */
+export async function until(what: string, limitMs: number, condition: () => Promise<boolean>): Promise<void> {
   const end = performance.now() + limitMs;
-  while (!(await look())) {
-    if (performance.now() > end) throw new Error(`Cannot wait for ${what}: not within ${limitMs / 1000} s`);
+  while (!(await condition())) {
+    if (performance.now() > end) throw new Error(`Timed out after ${limitMs / 1000} s waiting for ${what}`);
     await sleep(POLL_MS);
   }
 }
 
 export async function terminate(ec2: EC2Client, id: string): Promise<void> {
   await ec2.send(new TerminateInstancesCommand({ InstanceIds: [id] }));
-  await until(`the end of ${id}`, 60_000, async () => (await stateOf(ec2, id)) === 'terminated');
+  await until(`${id} to terminate`, 60_000, async () => (await stateOf(ec2, id)) === 'terminated');
 }
 
 export async function stateOf(ec2: EC2Client, id: string): Promise<string | undefined> {

@@ -1,30 +1,30 @@
-/** What a bench finds out: named numbers, each measured once or more, beside what they are compared with. */
+/** The results of a benchmark: named values, each sampled once or more. */
 
 export type Unit = 's' | 'ms' | 'MiB' | 'KiB' | 'calls' | 'events' | 'lines' | 'per s';
 
 export interface Measurement {
   readonly name: string;
   readonly unit: Unit;
-  /** In the order in which they were measured; none means that it was not. */
+  /** The samples, in the order in which they were taken. */
   readonly values: readonly number[];
-  /** The issue's target: the largest value that is good enough. */
+  /** The largest acceptable median. */
   readonly target?: number;
-  /** Name of a measurement of the same run that this one is a multiple of: machines are noisy, ratios less so. */
+  /** The name of a measurement in the same group to compare with. Ratios are less noisy than absolute times. */
   readonly baseline?: string;
-  readonly note?: string;
-  /** Heading that it stands under in the report; a bench without headings is one table. */
+  /** The scenario that the measurement belongs to, such as `CreateZone`. */
   readonly group?: string;
 }
 
-/** The result of one bench, as it is kept. */
+/** The result of one run of a benchmark. */
 export interface BenchResult {
   readonly bench: string;
   readonly what: string;
   readonly startedAt: string;
   readonly seconds: number;
-  readonly commit: string;
+  /** The release that was in development. */
+  readonly release: string;
   readonly computer: Computer;
-  /** One-minute load averages just before and after: what others did on the same computer. */
+  /** One-minute load averages just before and after the run. */
   readonly load: { readonly before: number; readonly after: number };
   readonly measurements: readonly Measurement[];
 }
@@ -33,35 +33,42 @@ export interface Computer {
   readonly processor: string;
   readonly cores: number;
   readonly memoryGiB: number;
-  readonly kernel: string;
-  readonly system: string;
   readonly node: string;
 }
 
-/** Smallest, middle and largest; with an even number of values the middle is between the two middle ones. */
-export function spread(values: readonly number[]): { min: number; median: number; max: number } | undefined {
+/** With an even number of values, the median is the mean of the two middle ones. */
+export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   const at = (index: number): number => sorted[index] ?? Number.NaN;
-  if (sorted.length === 0) return undefined;
   const middle = (sorted.length - 1) / 2;
-  return {
-    min: at(0),
-    median: (at(Math.floor(middle)) + at(Math.ceil(middle))) / 2,
-    max: at(-1 + sorted.length),
-  };
+  return (at(Math.floor(middle)) + at(Math.ceil(middle))) / 2;
 }
 
-/** Collects values under their names, in the order in which the names first occur. */
+/** Identifies a measurement within its benchmark. */
+export const measurementKey = ({ group, name }: Pick<Measurement, 'group' | 'name'>): string =>
+  group === undefined ? name : `${group}/${name}`;
+
+const COUNTS: readonly Unit[] = ['calls', 'events', 'lines'];
+
+/** Formats a count as a whole number, and any other value with its unit and up to three significant digits. */
+export function formatValue(value: number, unit: Unit): string {
+  const whole = Math.round(value).toLocaleString('en');
+  if (COUNTS.includes(unit)) return whole;
+  return `${value >= 100 ? whole : value.toFixed(value >= 10 ? 1 : 2)} ${unit}`;
+}
+
+/** Collects samples by group and name, in order of first occurrence. */
 export class Measurements {
   readonly #all = new Map<string, Measurement & { readonly values: number[] }>();
 
   add(name: string, value: number, about: Omit<Measurement, 'name' | 'values'>): void {
-    const known = this.#all.get(`${about.group ?? ''}/${name}`);
+    const key = measurementKey({ name, ...about });
+    const known = this.#all.get(key);
     if (known) known.values.push(value);
-    else this.#all.set(`${about.group ?? ''}/${name}`, { name, ...about, values: [value] });
+    else this.#all.set(key, { name, ...about, values: [value] });
   }
 
-  /** Runs `body`, counts its seconds under the name and returns what it returned. */
+  /** Runs `body`, records its duration in seconds and returns its result. */
   async time<T>(name: string, body: () => Promise<T>, about: Partial<Measurement> = {}): Promise<T> {
     const began = performance.now();
     const result = await body();

@@ -1,4 +1,4 @@
-/** Adds the memory of a sandbox: each of its processes, each machine as a whole, all together. */
+/** Records the memory of a sandbox: per process, per machine role and in total. */
 import type { SandboxState } from '../sandbox/state.ts';
 import type { Measurements } from './measurement.ts';
 import { memoryOf, sum, type ProcessMemory } from './processes.ts';
@@ -31,10 +31,10 @@ export function addMemory(figures: Measurements, group: string, state: SandboxSt
   }
   figures.add('whole sandbox, RSS', rss(processes), { unit: 'MiB', group, target: SANDBOX_MIB });
   const shared = sum(processes.map(({ pssMiB }) => pssMiB));
-  figures.add('whole sandbox, shared pages counted once (PSS)', shared, { unit: 'MiB', group });
+  figures.add('whole sandbox, PSS', shared, { unit: 'MiB', group });
 }
 
-/** A machine is told by what runs on it; its id differs from run to run. */
+/** Identifies a machine's role by its processes, because instance ids differ between runs. */
 function roleOf(processes: readonly ProcessMemory[]): (one: ProcessMemory) => string {
   const programs = Map.groupBy(processes, ({ owner }) => owner);
   const has = (owner: string, program: string): boolean =>

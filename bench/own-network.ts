@@ -1,11 +1,11 @@
-/** Runs a part of a bench in a network of its own, where kube-proxy may write what rules it likes. */
+/** Runs part of a benchmark in a separate network namespace, where kube-proxy can change the packet filter safely. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 
-/** Ranges whose every address is this computer's own there. */
+/** Pod ranges. Inside the namespace, every address in them is local. */
 export const POD_RANGES = { a: '10.64.0.0/16', b: '10.65.0.0/16' } as const;
 
-/** Packets to addresses of services leave by the loopback device, too, where rules turn them round. */
+/** The default route uses the loopback device, so that kube-proxy's rules see packets to Service addresses. */
 const SET_UP = [
   'ip link set lo up',
   'ip address add 10.90.0.1/32 dev lo',
@@ -14,9 +14,9 @@ const SET_UP = [
 ].join(' && ');
 
 /**
- * @param file module that sends lines to say, and at its end an object
- * @param task given to it as its argument
- * @throws {Error} when it ends without that object
+ * @param file a module that sends progress lines over IPC, and finally a result object
+ * @param task passed to the module as a JSON argument
+ * @throws {Error} if the module exits without sending a result
  */
 export async function inOwnNetwork<T extends object>(
   file: string,
@@ -24,9 +24,9 @@ export async function inOwnNetwork<T extends object>(
   say: (line: string) => void,
 ): Promise<T> {
   const command = [process.execPath, file, JSON.stringify(task)];
-  // What it has started ends with it, however that comes.
-  const apart = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
-  const child = spawn('unshare', [...apart, 'sh', '-c', `${SET_UP} && "$0" "$@"`, ...command], {
+  // The PID namespace ensures that all child processes die with the module.
+  const namespaces = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
+  const child = spawn('unshare', [...namespaces, 'sh', '-c', `${SET_UP} && "$0" "$@"`, ...command], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   });
   let result: T | undefined;
@@ -34,7 +34,7 @@ export async function inOwnNetwork<T extends object>(
     if (typeof message === 'string') say(message);
     else result = message;
   });
-  // It waits for what it runs, whatever else it is told.
+  // unshare ignores other signals while its child runs.
   const end = () => child.kill('SIGKILL');
   process.once('exit', end);
   const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];

@@ -1,14 +1,14 @@
-/** Memory of the processes below those of a sandbox, its machines' processes included. */
+/** Reads the memory and CPU time of the sandbox's processes, including those on its machines. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { SandboxState } from '../sandbox/state.ts';
 
 export interface ProcessMemory {
-  /** The sandbox's process that it descends from, or the machine that it runs on. */
+  /** The sandbox process that started this process, or the machine that it runs on. */
   readonly owner: string;
   readonly name: string;
   readonly rssMiB: number;
-  /** As RSS, but what is shared counts in parts: only this adds up. */
+  /** Proportional set size: shared pages are split between processes, so these values can be summed. */
   readonly pssMiB: number;
 }
 
@@ -46,12 +46,12 @@ function listProcesses(): Process[] {
         const args = readFileSync(`/proc/${entry}/cmdline`, 'utf8').split('\0').filter(Boolean);
         return [{ pid: Number(entry), parent, args }];
       } catch {
-        return []; // ended meanwhile
+        return []; // the process has exited
       }
     });
 }
 
-/** The program; of an interpreter, what it runs. */
+/** The program's name, followed by the script's name if the program is an interpreter. */
 function nameOf({ args }: Process): string {
   const program = basename(args[0]?.split(' ')[0] ?? '').replace(/:$/, '');
   if (program.startsWith('ld'))
@@ -68,7 +68,7 @@ export function memoryOfProcess(pid: number): { rssMiB: number; pssMiB: number }
       Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(text)?.[1] ?? 0) / 1024;
     return { rssMiB: of('Rss'), pssMiB: of('Pss') };
   } catch {
-    return undefined; // ended meanwhile, or a kernel thread
+    return undefined; // the process has exited, or is a kernel thread
   }
 }
 
@@ -76,7 +76,7 @@ export const sum = (values: readonly number[]): number => values.reduce((total, 
 
 const TICKS_PER_SECOND = 100;
 
-/** What a process has taken of processors, by the text of its `/proc/<pid>/stat`. */
+/** Returns user plus system time, given the content of `/proc/<pid>/stat`. */
 export function processorSeconds(stat: string): number {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;

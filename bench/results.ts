@@ -1,22 +1,70 @@
-/** Results of all runs, one JSON line each, outside the checkout: what is measured belongs to a computer. */
-import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { cacheRoot } from '../toolchain/cache-folder.ts';
-import type { BenchResult } from './measurement.ts';
+/** `bench/results.json` holds the current figures. Running a benchmark replaces its entry. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { median, measurementKey, type BenchResult, type Computer, type Unit } from './measurement.ts';
+import { publishedKeys } from './sections.ts';
 
-/** Where results are kept; `ZONEWRIGHT_BENCH_RESULTS` moves them. */
-export const resultsFile = (): string =>
-  process.env['ZONEWRIGHT_BENCH_RESULTS'] ?? join(cacheRoot(), 'bench', 'results.jsonl');
+export const RESULTS_FILE = join(import.meta.dirname, 'results.json');
 
-export function keep(result: BenchResult, file = resultsFile()): void {
-  mkdirSync(dirname(file), { recursive: true });
-  appendFileSync(file, `${JSON.stringify(result)}\n`);
+export interface Figure {
+  readonly median: number;
+  readonly unit: Unit;
+  readonly samples: number;
+  readonly target?: number;
 }
 
-/** The newest result of each bench. */
-export function newest(file = resultsFile()): ReadonlyMap<string, BenchResult> {
-  if (!existsSync(file)) return new Map();
-  const lines = readFileSync(file, 'utf8').split('\n').filter(Boolean);
-  const results = lines.map((line) => JSON.parse(line) as BenchResult);
-  return new Map(results.map((result) => [result.bench, result]));
+export interface Entry {
+  /** The release that was in development. */
+  readonly release: string;
+  /** For example `2026-12`. */
+  readonly month: string;
+  readonly computer: Computer;
+  /** The higher of the load averages before and after the run. */
+  readonly load: number;
+  /** A caveat about these figures, added to the file manually. The next run drops it. */
+  readonly note?: string;
+  readonly figures: Readonly<Record<string, Figure>>;
+}
+
+/** Figures that no benchmark produces. Edit them in the file. */
+export interface ManualEntry {
+  readonly title: string;
+  readonly method: string;
+  /** The first row holds the column headings. */
+  readonly table: readonly (readonly string[])[];
+}
+
+export interface Results {
+  readonly benchmarks: Readonly<Record<string, Entry>>;
+  readonly manual: readonly ManualEntry[];
+}
+
+export const readResults = (file = RESULTS_FILE): Results =>
+  JSON.parse(readFileSync(file, 'utf8')) as Results;
+
+/** Replaces the benchmark's entry with the medians of its published measurements. */
+export function saveResult(result: BenchResult, file = RESULTS_FILE): void {
+  const { bench, release, startedAt, computer, load, measurements } = result;
+  const figures: Record<string, Figure> = {};
+  for (const measurement of measurements) {
+    const { values, unit, target } = measurement;
+    const key = measurementKey(measurement);
+    if (!publishedKeys(bench).includes(key)) continue;
+    figures[key] = {
+      median: Number(median(values).toFixed(3)),
+      unit,
+      samples: values.length,
+      ...(target === undefined ? {} : { target }),
+    };
+  }
+  const entry: Entry = {
+    release,
+    month: startedAt.slice(0, 7),
+    computer,
+    load: Math.max(load.before, load.after),
+    figures,
+  };
+  const { benchmarks, manual } = readResults(file);
+  const updated: Results = { benchmarks: { ...benchmarks, [bench]: entry }, manual };
+  writeFileSync(file, `${JSON.stringify(updated, undefined, 2)}\n`);
 }

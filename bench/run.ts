@@ -1,16 +1,17 @@
-/** `npm run bench [-- name … --repeat n --json]`: measures, keeps the results and writes the report. */
+/** `npm run bench [-- name … --repeat n --json]`: runs benchmarks and updates `docs/benchmarks.md`. */
 import { parseArgs } from 'node:util';
+import { RELEASE } from '../domain/release.ts';
 import type { Bench } from './bench.ts';
 import { BENCHES } from './benches.ts';
-import { commitOf, load, thisComputer } from './computer.ts';
+import { loadAverage, thisComputer } from './computer.ts';
 import { takeDownOnSignal, useBenchHome } from './home.ts';
 import type { BenchResult } from './measurement.ts';
-import { textOf, writeReport } from './report.ts';
-import { keep, resultsFile } from './results.ts';
+import { formatResult, writeReport } from './report.ts';
+import { saveResult } from './results.ts';
 
 const USAGE = `usage: npm run bench [-- name … --repeat <n> --json]; names: ${BENCHES.map(({ name }) => name).join(', ')}`;
 
-/** @throws {TypeError} when an argument is wrong */
+/** @throws {TypeError} if an argument is invalid */
 function readArguments(args: readonly string[]): { chosen: readonly Bench[]; repeat: number; json: boolean } {
   const { values, positionals } = parseArgs({
     args: [...args],
@@ -21,7 +22,7 @@ function readArguments(args: readonly string[]): { chosen: readonly Bench[]; rep
   if (!Number.isInteger(repeat) || repeat < 1)
     throw new TypeError(`Cannot repeat "${values.repeat}" times: expected a whole number from 1`);
   const unknown = positionals.filter((name) => !BENCHES.some((bench) => bench.name === name));
-  if (unknown.length > 0) throw new TypeError(`Cannot run "${unknown.join('", "')}": expected known names`);
+  if (unknown.length > 0) throw new TypeError(`Cannot run "${unknown.join('", "')}": no such benchmark`);
   const chosen = BENCHES.filter(({ name }) => positionals.length === 0 || positionals.includes(name));
   return { chosen, repeat, json: values.json };
 }
@@ -31,10 +32,10 @@ async function measure(bench: Bench, repeat: number): Promise<BenchResult> {
   say(`${bench.name}: ${bench.what}`);
   const startedAt = new Date().toISOString();
   const began = performance.now();
-  const before = load();
+  const before = loadAverage();
   const measurements = await bench.run({ repeat, say: (line) => say(`  ${line}`) });
   const seconds = Math.round((performance.now() - began) / 100) / 10;
-  const facts = { commit: commitOf(), computer: thisComputer(), load: { before, after: load() } };
+  const facts = { release: RELEASE, computer: thisComputer(), load: { before, after: loadAverage() } };
   return { bench: bench.name, what: bench.what, startedAt, seconds, ...facts, measurements };
 }
 
@@ -52,11 +53,12 @@ async function main(): Promise<number> {
   for (const bench of given.chosen) {
     const result = await measure(bench, given.repeat);
     results.push(result);
-    keep(result);
-    if (!given.json) process.stdout.write(`${textOf(result)}\n`);
+    saveResult(result);
+    writeReport();
+    if (!given.json) process.stdout.write(`${formatResult(result)}\n`);
   }
   if (given.json) process.stdout.write(`${JSON.stringify(results, undefined, 2)}\n`);
-  process.stderr.write(`kept in ${resultsFile()}, written to ${writeReport()}\n`);
+  process.stderr.write('Updated bench/results.json and docs/benchmarks.md\n');
   return 0;
 }
 

@@ -1,4 +1,4 @@
-/** What the activities of each operation are for, in the order of the work. Stages overlap: they do not add up. */
+/** Groups the activities of each operation into stages. Stages overlap, so their times do not add up. */
 import { stage, type ActivityInterval, type OperationFigures } from './history.ts';
 import type { Measurements } from './measurement.ts';
 
@@ -12,7 +12,7 @@ const type =
   (pattern: RegExp): Matches =>
   (activity) =>
     pattern.test(activity.type);
-const says =
+const summary =
   (pattern: RegExp): Matches =>
   (activity) =>
     pattern.test(activity.summary);
@@ -25,81 +25,84 @@ const not =
   (activity) =>
     !one(activity);
 
-const MAKING = type(/\.(create|ready)$/);
-const PROOF = ['proof that nothing is left: two looks and the wait between them', type(/^sweep$/)] as const;
+const CREATING = type(/\.(create|ready)$/);
+const SWEEPS = ['two sweeps for leftovers', type(/^sweep$/)] as const;
 
 export const BAKE_STAGES: Stages = [
-  ['network of the builder', both(type(NETWORK), MAKING)],
-  ['role and instance profile', both(type(/^(role|instance-profile)\./), MAKING)],
-  ['builder launched (EC2 sees a new profile after 15 s)', says(/^starting the builder/)],
-  ['builder at work, to powered off', says(/^waiting for builder/)],
+  ['network of the builder', both(type(NETWORK), CREATING)],
+  ['role and instance profile', both(type(/^(role|instance-profile)\./), CREATING)],
+  ['builder launched (EC2 sees a new profile after 15 s)', summary(/^starting the builder/)],
+  ['builder runs until power-off', summary(/^waiting for builder/)],
   ['image', type(/^image\.(create|ready)$/)],
-  ['boot test, to powered off', says(/^(booting the new image|waiting for boot test)/)],
-  ['removing what is temporary', type(/\.delete$/)],
-  PROOF,
+  ['boot test', summary(/^(booting the new image|waiting for boot test)/)],
+  ['deleting temporary resources', type(/\.delete$/)],
+  SWEEPS,
 ];
 
-const PODS = says(/^routing pods/);
+const PODS = summary(/^routing pods/);
 
 export const CREATE_STAGES: Stages = [
-  ['network', both(both(type(NETWORK), MAKING), not(PODS))],
-  ['roles and instance profiles', both(type(/^(role|instance-profile)\./), MAKING)],
-  ['authorities', type(/^authority\./)],
-  ['names', type(/^(delegation-set|hosted-zone|dns-records)\./)],
+  ['network', both(both(type(NETWORK), CREATING), not(PODS))],
+  ['roles and instance profiles', both(type(/^(role|instance-profile)\./), CREATING)],
+  ['certificate authorities', type(/^authority\./)],
+  ['DNS', type(/^(delegation-set|hosted-zone|dns-records)\./)],
   ['delegation seen in DNS', type(/^dns\.delegated$/)],
   ['machines launched (EC2 sees new profiles after 15 s)', type(/^instance\./)],
-  ['machines boot, make keys, are signed', type(/^machine-certificates\./)],
+  ['machines boot and get certificates', type(/^machine-certificates\./)],
   ['control plane up, node ready and admitted', type(/^node-admission\./)],
-  ['gates: etcd, API server, controllers, node', type(/^(etcd\.health|(apiserver|components|node)\.ready)$/)],
-  ['gate: a pod answers', type(/^pod\.answers$/)],
+  [
+    'health checks: etcd, API server, controllers, node',
+    type(/^(etcd\.health|(apiserver|components|node)\.ready)$/),
+  ],
+  ['health check: test pod', type(/^pod\.answers$/)],
 ];
 
 export const DESTROY_STAGES: Stages = [
   ['machines', type(/^instance\./)],
-  ['everything, to the VPC', type(/\.delete$/)],
-  ['what machines wrote', type(/^store\.purge$/)],
-  PROOF,
+  ['deleting all resources', type(/\.delete$/)],
+  ['deleting the objects of machines', type(/^store\.purge$/)],
+  SWEEPS,
 ];
 
 export const JOIN_STAGES: Stages = [
   ['machine launched', type(/^instance\.(create|ready)$/)],
-  ['machine boots, makes keys, is signed', type(/^machine-certificates\./)],
-  ['to the node that Kubernetes knows', type(/^node\.create$/)],
-  ['gates: node ready, a pod on it answers', type(/^(node\.ready|pod\.(answers|remove))$/)],
+  ['machine boots and gets certificates', type(/^machine-certificates\./)],
+  ['node registers', type(/^node\.create$/)],
+  ['health checks: node and test pod', type(/^(node\.ready|pod\.(answers|remove))$/)],
   ['labels and untaint', type(/^node-admission\./)],
 ];
 
 export const REMOVE_STAGES: Stages = [
   [
-    'looking: manifest, machine, pods, budgets',
+    'reading manifest, machine, pods and budgets',
     type(/^(manifest\.(about|parts)|instance\.look|node\.look)$/),
   ],
-  ['cordon and withdrawal', type(/^node-(cordon|withdrawal)\.create$/)],
+  ['cordon and deregistration', type(/^node-(cordon|withdrawal)\.create$/)],
   ['drain', type(/^node\.drain$/)],
   ['machine terminated', type(/^instance\.delete$/)],
-  ['its node, routes, certificates', both(type(/\.delete$/), not(type(/^instance\./)))],
+  ['deleting node, routes and certificates', both(type(/\.delete$/), not(type(/^instance\./)))],
 ];
 
-/** An event history may have 51,200 events; the issue's own limit is far below. */
+/** The project's limit for one run. Temporal's own limit is 51,200 events. */
 const EVENT_LIMIT = 2_000;
 
 export const SLOWEST_READY: Matches = type(/^service\.(grow|running|healthy)$/);
 
 export const ROLL_STAGES: Stages = [
-  ['new ones started, running, healthy', SLOWEST_READY],
-  ['announced and known to every router', type(/^service\.announced$/)],
-  ['old ones withdrawn', type(/^service-withdrawal\.create$/)],
-  ['let go by every router, and drained', type(/^service\.drained$/)],
-  ['old ones stopped', type(/^(service-shrink\.create|service\.stopped)$/)],
+  ['starting new instances', SLOWEST_READY],
+  ['registering new instances', type(/^service\.announced$/)],
+  ['deregistering old instances', type(/^service-withdrawal\.create$/)],
+  ['draining old instances', type(/^service\.drained$/)],
+  ['stopping old instances', type(/^(service-shrink\.create|service\.stopped)$/)],
 ];
 
-/** Adds an operation's stages, and the size of its history. */
+/** Records an operation's total time, its stages and the history size. */
 export function addOperation(
   figures: Measurements,
   group: string,
   operation: OperationFigures,
   stages: Stages,
-  /** Name of what the whole is a multiple of. */
+  /** The measurement that the total time is compared with. */
   baseline?: string,
 ): void {
   figures.add('whole operation', operation.seconds, {
@@ -111,7 +114,7 @@ export function addOperation(
     const seconds = stage(operation, matches);
     if (seconds !== undefined) figures.add(name, seconds, { unit: 's', group });
   }
-  figures.add('events of its history', operation.events, { unit: 'events', group, target: EVENT_LIMIT });
-  figures.add('size of its history', operation.bytes / 1024, { unit: 'KiB', group });
+  figures.add('history events', operation.events, { unit: 'events', group, target: EVENT_LIMIT });
+  figures.add('history size', operation.bytes / 1024, { unit: 'KiB', group });
   figures.add('activities', operation.activities.length, { unit: 'calls', group });
 }

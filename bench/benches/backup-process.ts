@@ -1,4 +1,4 @@
-/** One backup in a process of its own, told on its input, as the worker of a zone makes it; says what that took. */
+/** Takes one backup in a separate process, like a zone's Temporal worker. Reads its task from stdin and prints the cost. */
 import { readFileSync } from 'node:fs';
 import { backupMutations } from '../../activities/etcd/backup-mutations.ts';
 import { backupsMutations } from '../../activities/etcd/retention-mutations.ts';
@@ -19,21 +19,21 @@ export interface BackupCost {
   readonly seconds: number;
   readonly processorSeconds: number;
   readonly bytes: number;
-  /** Beyond what the process has before, with its programs loaded. */
+  /** Peak RSS above the RSS after loading the modules. */
   readonly mebibytes: number;
   readonly proofSeconds: number;
 }
 
 const { access, store, scratch, bucket, backup } = JSON.parse(readFileSync(0, 'utf8')) as BackupTask;
 const { s3 } = connect(store);
-const acts = backupMutations(access, { s3, scratch });
+const mutations = backupMutations(access, { s3, scratch });
 const input = { bucket, folder: `zones/zone03/backups/${backup}/`, backup, lease: { none: backup } };
 
 const before = process.memoryUsage.rss();
 let peak = before;
 const timer = setInterval(() => (peak = Math.max(peak, process.memoryUsage.rss())), 20);
 const [began, cpu] = [performance.now(), process.cpuUsage()];
-const record = await inActivity(() => acts['etcd.snapshot'](input));
+const record = await inActivity(() => mutations['etcd.snapshot'](input));
 const { user, system } = process.cpuUsage(cpu);
 const seconds = (performance.now() - began) / 1_000;
 clearInterval(timer);
@@ -41,7 +41,7 @@ clearInterval(timer);
 await inActivity(() => backupsMutations({ s3 })['backup.settle']({ ...input, record }));
 
 const proving = performance.now();
-const { verdict } = await inActivity(() => acts['etcd.prove']({ ...input, operation: backup }));
+const { verdict } = await inActivity(() => mutations['etcd.prove']({ ...input, operation: backup }));
 if (verdict !== 'proven') throw new Error(`Cannot measure: the backup is ${verdict}`);
 const cost: BackupCost = {
   seconds,

@@ -12,19 +12,19 @@ import type { Bench, BenchOptions } from '../bench.ts';
 import { type Measurement, Measurements } from '../measurement.ts';
 import type { BackupCost, BackupTask } from './backup-process.ts';
 
-const BASELINE = 'etcdctl snapshot save, then the same upload';
-/** The most that etcd's own pages suggest. */
+const BASELINE = 'etcdctl snapshot save and upload';
+/** The largest database size that etcd's documentation recommends. */
 const LARGEST_MEGABYTES = 8_000;
 
 export const backup = backupOf('backup', 400);
 export const largeBackup = backupOf('large-backup', LARGEST_MEGABYTES, 1);
 
-/** @param most repeated at most so often */
-function backupOf(name: string, megabytes: number, most = Infinity): Bench {
+/** @param maxRepeat upper limit on the number of repetitions */
+function backupOf(name: string, megabytes: number, maxRepeat = Infinity): Bench {
   return {
     name,
-    what: `Backup of an etcd with ${megabytes} MB of values to the sandbox's S3 server, beside etcdctl and an upload.`,
-    run: ({ repeat, say }) => measure(megabytes, { repeat: Math.min(repeat, most), say }),
+    what: `Backup of ${megabytes} MB of etcd values, compared with etcdctl and an upload`,
+    run: ({ repeat, say }) => measure(megabytes, { repeat: Math.min(repeat, maxRepeat), say }),
   };
 }
 
@@ -32,11 +32,11 @@ async function measure(megabytes: number, { repeat, say }: BenchOptions): Promis
   const figures = new Measurements();
   const etcd = await startEtcd(
     `--quota-backend-bytes=${2 * LARGEST_MEGABYTES * 1_000_000}`,
-    // Its log of writes would be as large again, on disk and in memory.
+    // Compact often: otherwise the write-ahead log doubles the disk and memory use.
     '--snapshot-count=500',
     '--snapshot-catchup-entries=100',
   );
-  // Without the sandbox's front, which AWS has not: in this process it would count as the backup's.
+  // Bypass the AWS API proxy: real S3 has none, and its time would count as the backup's.
   const server = await startS3(etcd.folder, true);
   const store = {
     region: REGION,
@@ -50,14 +50,14 @@ async function measure(megabytes: number, { repeat, say }: BenchOptions): Promis
     await s3.send(new CreateBucketCommand({ Bucket: bucket }));
     for (let n = 0; n < megabytes; n++) await etcd.client.put(`key-${n}`).value(randomBytes(1_000_000));
     for (let round = 1; round <= repeat; round++) {
-      ours(figures, {
+      measureBackup(figures, {
         access: etcd.access,
         store,
         scratch: etcd.scratch,
         bucket,
         backup: `backup-${round}`,
       });
-      await theirs(figures, s3, etcd, bucket, round);
+      await measureEtcdctl(figures, s3, etcd, bucket, round);
       say(`${round} of ${repeat}`);
     }
   } finally {
@@ -67,9 +67,9 @@ async function measure(megabytes: number, { repeat, say }: BenchOptions): Promis
   return figures.all();
 }
 
-function ours(figures: Measurements, task: BackupTask) {
+function measureBackup(figures: Measurements, task: BackupTask) {
   const program = join(import.meta.dirname, 'backup-process.ts');
-  // As the unit of a zone's worker runs it.
+  // The same Node flags as the systemd unit of a zone's Temporal worker.
   const answer = execFileSync(process.execPath, ['--max-semi-space-size=4', program], {
     input: JSON.stringify(task),
     stdio: ['pipe', 'pipe', 'inherit'],
@@ -77,13 +77,19 @@ function ours(figures: Measurements, task: BackupTask) {
   });
   const cost = JSON.parse(answer) as BackupCost;
   figures.add('backup', cost.seconds, { unit: 's', baseline: BASELINE });
-  figures.add('processor time of the backup', cost.processorSeconds, { unit: 's' });
-  figures.add('memory that the backup takes at most', cost.mebibytes, { unit: 'MiB', target: 64 });
+  figures.add('CPU time', cost.processorSeconds, { unit: 's' });
+  figures.add('peak memory', cost.mebibytes, { unit: 'MiB', target: 64 });
   figures.add('size', cost.bytes / 2 ** 20, { unit: 'MiB' });
   figures.add('proof', cost.proofSeconds, { unit: 's' });
 }
 
-async function theirs(figures: Measurements, s3: S3Client, etcd: TestEtcd, bucket: string, round: number) {
+async function measureEtcdctl(
+  figures: Measurements,
+  s3: S3Client,
+  etcd: TestEtcd,
+  bucket: string,
+  round: number,
+) {
   const { caFile, certFile, keyFile, endpoints } = etcd.access;
   const file = join(etcd.folder, 'saved.db');
   const access = [

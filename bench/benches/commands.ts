@@ -7,7 +7,7 @@ import { Measurements } from '../measurement.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const BASELINE = 'an empty Node process';
-const NOBODY = '127.0.0.1:1';
+const CLOSED_PORT = '127.0.0.1:1';
 const COMMANDS = [
   { words: '--version', target: 0.3 },
   { words: '--help', target: 0.3 },
@@ -18,14 +18,14 @@ const COMMANDS = [
 
 export const commands: Bench = {
   name: 'commands',
-  what: 'Processor time of commands until they find that no server is there: what each costs beyond what its servers take.',
+  what: 'CPU time of CLI commands, without any server',
   async run({ repeat }) {
     const figures = new Measurements();
     const home = mkdtempSync(join(tmpdir(), 'zonewright-commands-'));
     try {
       writeContext(home);
       const env = { ...process.env, ZONEWRIGHT_HOME: home, ZONEWRIGHT_CONTEXT: 'nobody' };
-      // Starts are short and noisy: more of them, for a middle that means something.
+      // Process starts are short and noisy, so take more samples.
       for (let round = 0; round < repeat * 3; round++) {
         figures.add(BASELINE, processorSeconds(['-e', '0'], env), { unit: 's' });
         for (const { words, target } of COMMANDS) {
@@ -43,8 +43,8 @@ export const commands: Bench = {
 function writeContext(home: string): void {
   const credentials = { accessKeyId: 'nobody', secretAccessKey: 'nothing' };
   const context = {
-    temporal: { address: NOBODY, namespace: 'default' },
-    aws: { region: 'eu-central-1', endpoint: `http://${NOBODY}`, credentials },
+    temporal: { address: CLOSED_PORT, namespace: 'default' },
+    aws: { region: 'eu-central-1', endpoint: `http://${CLOSED_PORT}`, credentials },
     store: { bucket: 'none' },
     environment: { name: 'dev', domain: 'dev.zonewright.test' },
   };
@@ -52,7 +52,7 @@ function writeContext(home: string): void {
   writeFileSync(join(home, 'contexts/nobody.yaml'), JSON.stringify(context));
 }
 
-/** User and system time of a Node process, as the shell that started it counts them. */
+/** User plus system time of a Node process, from the shell's `times` builtin. */
 function processorSeconds(args: readonly string[], env: NodeJS.ProcessEnv): number {
   const script = '"$@" >&2; times';
   const { stdout } = spawnSync('sh', ['-c', script, 'sh', process.execPath, ...args], {

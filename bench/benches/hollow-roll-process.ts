@@ -1,4 +1,4 @@
-/** Rolls in a zone without machines, in a network of their own; sends what they took. */
+/** Rolls services in a zone without machines, in a separate network namespace, and sends the measurements to the parent. */
 import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/plan/roll.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
@@ -6,8 +6,8 @@ import { startLoad } from '../../sandbox/load/load.ts';
 import { READY_MS } from '../../test/services/hollow-kubelet.ts';
 import { HollowZone } from '../../test/services/hollow-zone.ts';
 import { Laboratory } from '../../test/services/laboratory.ts';
-import { announcements } from '../announcements.ts';
-import { figuresOf } from '../history.ts';
+import { measureRegistrations } from '../registrations.ts';
+import { readOperationFigures } from '../history.ts';
 import { DEPLOYMENT, KubernetesUpdates, ROLLOUT } from '../kubernetes-updates.ts';
 import { Measurements } from '../measurement.ts';
 import { POD_RANGES } from '../own-network.ts';
@@ -16,7 +16,7 @@ import { RATE, type HollowRolls } from './hollow-roll.ts';
 
 const PORT = 8080;
 const NAMES = { Deployment: 'rolling update of a Deployment', Rollout: 'blueGreen of Argo Rollouts' };
-/** Seconds that a roll may take beyond what its instances need until they are ready, by their number. */
+/** Target for a roll's overhead in seconds (total time minus waiting for readiness), by number of instances. */
 const TARGETS: Readonly<Record<number, number>> = { 5: 3, 20: 4 };
 
 const { sizes, repeat, withArgo } = JSON.parse(process.argv[2] ?? '') as HollowRolls;
@@ -34,14 +34,14 @@ try {
         const name = NAMES[kind.kind as keyof typeof NAMES];
         const { seconds, failed } = await updates.update(kind, size, round, RATE);
         figures.add(name, seconds, { unit: 's', group });
-        figures.add(`${name}: requests that failed`, failed, { unit: 'calls', group });
+        figures.add(`${name}: failed requests`, failed, { unit: 'calls', group });
       }
       await measure(size, `web:${round}`, group);
       process.send?.(`${size} instances: ${round} of ${repeat}`);
     }
   }
-  const seconds = await announcements(lab.zone.access.discovery, 200);
-  const group = '200 instances, announced one after the other';
+  const seconds = await measureRegistrations(lab.zone.access.discovery, 200);
+  const group = '200 sequential registrations';
   for (const one of seconds) figures.add('until routed', one, { unit: 's', group });
   figures.add('until routed, 99th percentile', seconds[197] ?? NaN, { unit: 's', group, target: 1 });
 } finally {
@@ -58,17 +58,17 @@ async function measure(size: number, image: string, group: string): Promise<void
   });
   const handle = await rollTo(size, image);
   const { failed, sent } = await load.stop();
-  const operation = await figuresOf(lab.client, handle.workflowId);
+  const operation = await readOperationFigures(lab.client, handle.workflowId);
   const batches = operation.activities.filter(({ type }) => type === 'service.grow').length;
   addOperation(figures, group, operation, ROLL_STAGES, NAMES.Deployment);
   const target = TARGETS[size];
-  figures.add('beyond Ready of each batch', operation.seconds - (batches * READY_MS) / 1_000, {
+  figures.add('overhead beyond readiness', operation.seconds - (batches * READY_MS) / 1_000, {
     unit: 's',
     group,
     ...(target === undefined ? {} : { target }),
   });
   figures.add('requests', sent, { unit: 'calls', group });
-  figures.add('requests that failed', failed, { unit: 'calls', group, target: 0 });
+  figures.add('failed requests', failed, { unit: 'calls', group, target: 0 });
 }
 
 async function rollTo(size: number, image: string) {

@@ -11,19 +11,19 @@ import { memoryOfProcess, processorSeconds } from '../processes.ts';
 const SECONDS = 60;
 const PER_SECOND = 10_000;
 const SENT = SECONDS * PER_SECOND;
-/** Between two portions of lines. */
+/** The pause between two batches of lines. */
 const EVERY_MS = 100;
 const WORKER = 'i-0a';
 const SEARCHES = [
   ['for words', 'order 599999 '],
-  ['by a pattern', 'order [0-9]*99999 .*(refused|paid)'],
-  ['by a pattern of any case', '(?i)ORDER [0-9]*99999 .*(refused|paid)'],
+  ['by pattern', 'order [0-9]*99999 .*(refused|paid)'],
+  ['by case-insensitive pattern', '(?i)ORDER [0-9]*99999 .*(refused|paid)'],
 ] as const;
 const never = new AbortController().signal;
 
 export const logs: Bench = {
   name: 'logs',
-  what: `${PER_SECOND} lines a second for a minute from one machine, by what brings, keeps and searches the logs of a zone with \`monitoring: true\`, all on one computer: first from a container, then from a unit by the journal.`,
+  what: `Shipping, storing and searching ${PER_SECOND} log lines per second`,
   async run({ say }) {
     const figures = new Measurements();
     for (const writer of ['container', 'unit'] as const) {
@@ -60,24 +60,24 @@ async function measure(figures: Measurements, writer: 'container' | 'unit'): Pro
     const about = { group } as const;
     figures.add('lines written', SENT, { unit: 'lines', ...about });
     figures.add('lines lost', SENT - found.count, { unit: 'lines', target: 0, ...about });
-    figures.add('until the last was found', (found.at - wrote) / 1_000, { unit: 's', ...about });
-    figures.add('sender: processor', processorOf(sender) - before, { unit: 's', ...about });
-    figures.add('sender: memory', rssMiB, { unit: 'MiB', ...about });
+    figures.add('until the last line is searchable', (found.at - wrote) / 1_000, { unit: 's', ...about });
+    figures.add('sender CPU time', processorOf(sender) - before, { unit: 's', ...about });
+    figures.add('sender memory', rssMiB, { unit: 'MiB', ...about });
     for (const [what, grep] of SEARCHES) {
       const lines: string[] = [];
       const search = () =>
         keptLogs(store.store, { whose, wish: { grep } }, ({ text }) => lines.push(text), never);
-      await figures.time(`search of all ${what}`, search, { target: 1, ...about });
+      await figures.time(`search ${what}`, search, { target: 1, ...about });
       if (lines.length === 0) throw new Error(`Cannot measure: nothing matches "${grep}"`);
     }
-    figures.add('size of the store', (await sizeOf(store.store)) / 2 ** 20, { unit: 'MiB', ...about });
+    figures.add('store size', (await sizeOf(store.store)) / 2 ** 20, { unit: 'MiB', ...about });
   } finally {
     await store.stop();
     await machine.stop();
   }
 }
 
-/** What a shop may say of an order. */
+/** A typical log line of a web shop. */
 const lineOf = (order: number): string =>
   `order ${order} of customer ${(order * 7_919) % 100_003} is paid: ${((order * 104_729) % 99_991) / 100} EUR in ${order % 37} ms`;
 
@@ -104,7 +104,7 @@ function unit(machine: TestMachine): Writer {
   };
 }
 
-/** How many orders the store knows, and since when it knows no more. */
+/** Polls until all lines are stored or the count has not grown for 20 s. Returns the count and when it last grew. */
 async function settled(
   count: () => Promise<number>,
 ): Promise<{ readonly count: number; readonly at: number }> {

@@ -16,12 +16,12 @@ import { processorSeconds } from '../processes.ts';
 const EXAMPLE = join(import.meta.dirname, '../../examples/zone.yaml');
 const ZONE = 'zone03';
 const MINUTE = 60;
-/** What the whole may take of a worker: a hundredth of a processor. */
+/** Targets for all monitoring agents of a worker node together: 60 MiB and 1% of a core. */
 const TARGETS = { MiB: 60, s: 0.01 * MINUTE } as const;
 
 export const monitoring: Bench = {
   name: 'monitoring',
-  what: 'What watches a zone with `monitoring: true`, on each of its machines while nothing happens: memory, and processor time within a minute.',
+  what: 'Memory and CPU time of the monitoring agents of an idle zone',
   async run() {
     const figures = new Measurements();
     await withSandbox(async () => {
@@ -52,14 +52,14 @@ async function addMachine(
   machine: Machine,
 ): Promise<void> {
   const agents = agentsOn(role, { ...MONITORS, ...LOG_AGENTS });
-  const look = () => Promise.all(agents.map(([name, agent]) => take(machine, unitName(name, agent))));
-  const before = await look();
+  const sample = () => Promise.all(agents.map(([name, agent]) => unitUsage(machine, unitName(name, agent))));
+  const before = await sample();
   await sleep(MINUTE * 1_000);
-  const after = await look();
+  const after = await sample();
   const targets = role === 'worker' ? TARGETS : undefined;
   for (const unit of ['MiB', 's'] as const) {
     const taken = after.map((one, at) => one[unit] - (unit === 's' ? (before[at]?.s ?? 0) : 0));
-    const what = unit === 's' ? 'processor' : 'memory';
+    const what = unit === 's' ? 'CPU time' : 'memory';
     for (const [at, [name]] of agents.entries())
       figures.add(`${what}: ${name}`, taken[at] ?? 0, { unit, group: role });
     const all = taken.reduce((sum, value) => sum + value, 0);
@@ -68,10 +68,13 @@ async function addMachine(
 }
 
 /**
- * What the process of a unit has of memory now, and has taken of processors since it began. What all machines of a sandbox
- * share, its program, counts in full: elsewhere a machine shares with none.
+ * Returns the current RSS and the total CPU time of a unit's main process. Pages that sandbox machines share count in
+ * full, because real machines share none.
  */
-async function take(machine: Machine, unit: string): Promise<{ readonly MiB: number; readonly s: number }> {
+async function unitUsage(
+  machine: Machine,
+  unit: string,
+): Promise<{ readonly MiB: number; readonly s: number }> {
   const pid = (await inside(machine, 'systemctl', 'show', '--property=MainPID', '--value', unit)).trim();
   const rollup = await inside(machine, 'cat', `/proc/${pid}/smaps_rollup`);
   const stat = await inside(machine, 'cat', `/proc/${pid}/stat`);

@@ -4,7 +4,7 @@ import type { SandboxState } from '../../sandbox/state.ts';
 import type { Bench } from '../bench.ts';
 import { callsSince, countCalls, lastSequence, ownCalls } from '../calls.ts';
 import { runCli } from '../cli.ts';
-import { lastOf } from '../history.ts';
+import { latestOperation } from '../history.ts';
 import { withSandbox } from '../home.ts';
 import { Measurements } from '../measurement.ts';
 import { addMemory } from '../memory.ts';
@@ -24,12 +24,12 @@ const JOIN = 'NodeJoin';
 const REMOVE = 'NodeRemove';
 const DESTROY = 'DestroyZone';
 
-/** Controllers and caches of a new zone come to rest. */
+/** Time for the controllers and caches of a new zone to settle. */
 const SETTLE_MS = 15_000;
 
 export const operations: Bench = {
   name: 'operations',
-  what: 'Bake, create, join a worker and remove it again while it is idle, destroy, by the command line: stages as the histories tell, calls to AWS as the front counted them (those of machines included), and memory with the zone up.',
+  what: 'Bake, create, join, remove and destroy through the CLI: time, AWS calls and memory',
   async run({ repeat, say }) {
     const figures = new Measurements();
     for (let round = 1; round <= repeat; round++) {
@@ -70,14 +70,14 @@ const STAGES = {
   [DESTROY]: DESTROY_STAGES,
 } as const;
 
-/** What a join adds to the boot of its machine: everything but the time from its launch to its node's registration. */
+/** Records a join's overhead: its total time minus the wait for the node to register. */
 async function addBeyondBoot(figures: Measurements): Promise<void> {
-  const { seconds, activities } = await lastOf(JOIN);
+  const { seconds, activities } = await latestOperation(JOIN);
   const registered = activities.find(({ type }) => type === 'node.create');
   if (registered === undefined)
     throw new Error('Cannot tell when the node registered: expected a node.create');
   const boot = registered.to - registered.from;
-  figures.add('beyond the boot of its machine', seconds - boot, { unit: 's', group: JOIN, target: 3 });
+  figures.add('overhead beyond the boot', seconds - boot, { unit: 's', group: JOIN, target: 3 });
 }
 
 async function step(
@@ -88,23 +88,23 @@ async function step(
 ): Promise<string> {
   const before = lastSequence(await callsSince(state, 0));
   const { seconds, stdout } = await runCli([...command, '--on-failure', 'keep']);
-  figures.add('command line, start to end', seconds, { unit: 's', group: type });
-  const operation = await lastOf(type);
+  figures.add('command', seconds, { unit: 's', group: type });
+  const operation = await latestOperation(type);
   addOperation(figures, type, operation, STAGES[type]);
   const calls = await callsSince(state, before);
   if (type === CREATE) {
     const { s3, others } = ownCalls(calls);
-    const parts = operation.activities.filter((one) => one.type.endsWith('.create')).length;
+    const resources = operation.activities.filter((one) => one.type.endsWith('.create')).length;
     const of = { unit: 'calls', group: type } as const;
-    figures.add('calls of workers and command line, outside S3', others, { ...of, target: 250 });
-    figures.add('the same to S3, a part', s3 / parts, { ...of, target: 2 });
+    figures.add('control plane calls, without S3', others, { ...of, target: 250 });
+    figures.add('control plane S3 calls per resource', s3 / resources, { ...of, target: 2 });
     const ofManifest = calls.filter(({ path }) => path?.endsWith('/manifest.json'));
-    figures.add('of them for the manifest, in all', ofManifest.length, { ...of, target: 2 * parts });
+    figures.add('S3 calls for the manifest', ofManifest.length, { ...of, target: 2 * resources });
   }
   figures.add('calls to AWS', calls.length, { unit: 'calls', group: type });
   for (const [kind, count] of countCalls(calls))
     figures.add(`calls to AWS: ${kind}`, count, { unit: 'calls', group: type });
   const refused = calls.filter(({ status }) => status >= 400 && status < 500).length;
-  figures.add('calls to AWS: answered with 4xx (not there yet)', refused, { unit: 'calls', group: type });
+  figures.add('calls to AWS: 4xx responses', refused, { unit: 'calls', group: type });
   return stdout;
 }

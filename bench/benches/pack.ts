@@ -8,12 +8,12 @@ import { obtain, SANDBOX_KUBERNETES, type ToolName } from '../../toolchain/index
 import type { Bench } from '../bench.ts';
 import { Measurements } from '../measurement.ts';
 
-const BASELINE = 'tar -czf of the same files with gzip -1';
+const BASELINE = 'tar with gzip -1';
 const RECIPE = join(import.meta.dirname, '../../examples/images/zone');
 
 export const pack: Bench = {
   name: 'pack',
-  what: 'Packing the recipe of the zone image, from an empty cache and again, beside GNU tar and gzip.',
+  what: 'Packing the zone image recipe, compared with tar and gzip',
   async run({ repeat, say }) {
     const figures = new Measurements();
     const tools = new Set<string>();
@@ -28,8 +28,8 @@ export const pack: Bench = {
       try {
         const options = { resolveTool, cache, kubernetes: SANDBOX_KUBERNETES };
         const about = { baseline: BASELINE };
-        const packed = await figures.time('first time', () => packRecipe(RECIPE, options), about);
-        await figures.time('again, nothing changed', () => packRecipe(RECIPE, options), about);
+        const packed = await figures.time('empty cache', () => packRecipe(RECIPE, options), about);
+        await figures.time('unchanged recipe', () => packRecipe(RECIPE, options), about);
         figures.add('size', packed.bytes / 2 ** 20, { unit: 'MiB' });
         const others = ['--use-compress-program=gzip -1', '-chf', join(cache, 'x.tgz'), RECIPE, ...tools];
         await figures.time(BASELINE, async () => void execFileSync('tar', others, { stdio: 'ignore' }));

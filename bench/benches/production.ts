@@ -6,22 +6,22 @@ import { sandboxHome, type SandboxState } from '../../sandbox/state.ts';
 import type { Bench } from '../bench.ts';
 import { callsSince, lastSequence, ownCalls } from '../calls.ts';
 import { runCli } from '../cli.ts';
-import { beyond, lastOf, stage } from '../history.ts';
+import { secondsOutside, latestOperation, stage } from '../history.ts';
 import { withSandbox } from '../home.ts';
 import { Measurements } from '../measurement.ts';
 import { SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
 
 const EXAMPLES = join(import.meta.dirname, '../../examples');
 const ZONE = 'zone03';
-/** What waits for AWS, or for a machine to come up. */
+/** Activities that wait for AWS or for a machine to boot. */
 const WAITS =
   /^(instance\.|(nat-gateway|dns-records)\.ready|(machine-certificates|discovery-member|node|node-admission)\.create)/;
-/** Controllers and caches of a new zone come to rest. */
+/** Time for the controllers and caches of a new zone to settle. */
 const SETTLE_MS = 15_000;
 
 export const production: Bench = {
   name: 'production',
-  what: 'The life of a zone of three directors in slots, three workers and a border, all on this computer. "Beyond boots and AWS" is the time in which no activity waited for either. Calls are those of workers and of the command line.',
+  what: 'The life cycle of a zone with three directors, three worker nodes and a border',
   async run({ repeat, say }) {
     const figures = new Measurements();
     for (let round = 1; round <= repeat; round++) {
@@ -49,9 +49,9 @@ async function lifeOfZone(state: SandboxState, figures: Measurements): Promise<v
     figures.add(name, value, { unit: 's', group, target });
   const command = async (group: string, words: readonly string[], target?: number) => {
     const before = lastSequence(await callsSince(state, 0));
-    // Nobody is there to answer a question.
+    // The benchmark runs unattended, so the operation must not ask questions.
     const ran = await runCli([...words, '--yes', '--on-failure', 'keep']);
-    figures.add('command line, start to end', ran.seconds, {
+    figures.add('command', ran.seconds, {
       unit: 's',
       group,
       ...(target && { target }),
@@ -60,35 +60,36 @@ async function lifeOfZone(state: SandboxState, figures: Measurements): Promise<v
     figures.add('calls to S3', s3, { unit: 'calls', group });
     figures.add('other calls to AWS', others, { unit: 'calls', group });
   };
-  const operation = (type: string, ...words: string[]) => command(type, words).then(() => lastOf(type));
+  const operation = (type: string, ...words: string[]) =>
+    command(type, words).then(() => latestOperation(type));
   const file = zoneFile();
   await runCli(['image', 'bake', join(EXAMPLES, 'images/zone'), '--kubernetes', SANDBOX_KUBERNETES]);
   const created = await operation('CreateZone', 'zone', 'create', file);
-  seconds('CreateZone', 'beyond boots and AWS', beyond(created, WAITS), 15);
+  seconds('CreateZone', 'overhead', secondsOutside(created, WAITS), 15);
   await sleep(SETTLE_MS);
-  await command('an update with nothing to do', ['zone', 'update', file], 1.5);
+  await command('UpdateZone without changes', ['zone', 'update', file], 1.5);
   const joined = await operation('NodeJoin', 'node', 'join', ZONE);
-  seconds('NodeJoin', 'beyond boots and AWS', beyond(joined, WAITS), 3);
+  seconds('NodeJoin', 'overhead', secondsOutside(joined, WAITS), 3);
   const firstPods = stage(joined, ({ type }) => type === 'pod.answers') ?? 0;
-  figures.add('of that, until its first pods answer and find names', firstPods, {
+  figures.add('first pod and DNS checks', firstPods, {
     unit: 's',
     group: 'NodeJoin',
   });
   const removed = await operation('NodeRemove', 'node', 'remove', ZONE, 'worker-3');
-  seconds('NodeRemove', 'whole operation, of an idle worker', removed.seconds, 3);
-  figures.add('the same, beyond the end of its machine', beyond(removed, /^instance\.delete/), {
+  seconds('NodeRemove', 'whole operation', removed.seconds, 3);
+  figures.add('without the wait for termination', secondsOutside(removed, /^instance\.delete/), {
     unit: 's',
     group: 'NodeRemove',
   });
   await command('PromoteZone', ['zone', 'promote', ZONE]);
-  await command('NodeReplace of a director in its slot', ['node', 'replace', ZONE, 'director-1']);
+  await command('NodeReplace of a director', ['node', 'replace', ZONE, 'director-1']);
   await runCli(['zone', 'promote', ZONE, '--withdraw', '--yes']);
   const destroyed = await operation('DestroyZone', 'zone', 'destroy', ZONE);
-  const looks = stage(destroyed, ({ type }) => type === 'sweep') ?? 0;
-  seconds('DestroyZone', 'without its two looks', destroyed.seconds - looks, 10);
+  const sweeps = stage(destroyed, ({ type }) => type === 'sweep') ?? 0;
+  seconds('DestroyZone', 'without the sweeps', destroyed.seconds - sweeps, 10);
   figures.add(
-    'the same, beyond the ends of machines and NAT gateways',
-    beyond(destroyed, /^(instance|nat-gateway)\.delete/) - looks,
+    'without the sweeps and the waits for deletion',
+    secondsOutside(destroyed, /^(instance|nat-gateway)\.delete/) - sweeps,
     { unit: 's', group: 'DestroyZone' },
   );
 }

@@ -7,7 +7,7 @@ import { startLoad } from '../../sandbox/load/load.ts';
 import { reset } from '../../sandbox/reset.ts';
 import type { Bench } from '../bench.ts';
 import { runCli } from '../cli.ts';
-import { figuresOf, stage } from '../history.ts';
+import { readOperationFigures, stage } from '../history.ts';
 import { withSandbox } from '../home.ts';
 import { Measurements } from '../measurement.ts';
 import { addOperation, ROLL_STAGES, SLOWEST_READY } from '../stages.ts';
@@ -15,19 +15,19 @@ import { addOperation, ROLL_STAGES, SLOWEST_READY } from '../stages.ts';
 const ZONE = 'zone03';
 const EXAMPLE = join(import.meta.dirname, '../../examples/services.yml');
 const RATE = 200;
-const BASELINE = 'slowest of the new ones Ready';
+const BASELINE = 'slowest new instance ready';
 
 export const roll: Bench = {
   name: 'roll',
-  what: `A service of 5 and of 20 instances rolled under ${RATE} requests a second through the border (its soak of one second counts): the whole operation against what no roll can be quicker than, the slowest Ready.`,
+  what: `Rollouts of 5 and 20 instances on machines, under ${RATE} requests per second`,
   async run({ repeat, say }) {
     const figures = new Measurements();
     await reset();
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-roll-'));
     try {
       await withSandbox(async () => {
-        const made = await runCli(['zone', 'create', 'examples/zone.yaml', '--yes', '--json']);
-        const { result } = JSON.parse(made.stdout) as { result: { domain: string; borders: string[] } };
+        const created = await runCli(['zone', 'create', 'examples/zone.yaml', '--yes', '--json']);
+        const { result } = JSON.parse(created.stdout) as { result: { domain: string; borders: string[] } };
         for (const instances of [5, 20])
           for (let round = 1; round <= repeat; round++) {
             await rollOnce({ folder, instances, round, ...result }, figures);
@@ -72,7 +72,7 @@ async function rollOnce(one: Round, figures: Measurements): Promise<void> {
   const group = `n = ${instances}`;
   const client = await connectTemporal(loadContext());
   try {
-    const operation = await figuresOf(client, `roll-${ZONE}-web`);
+    const operation = await readOperationFigures(client, `roll-${ZONE}-web`);
     const ready = stage(operation, SLOWEST_READY) ?? Number.NaN;
     figures.add(BASELINE, ready, { unit: 's', group });
     addOperation(figures, group, operation, ROLL_STAGES, BASELINE);
@@ -80,5 +80,5 @@ async function rollOnce(one: Round, figures: Measurements): Promise<void> {
     await client.connection.close();
   }
   figures.add('requests', sent, { unit: 'calls', group });
-  figures.add('requests that failed', failed, { unit: 'calls', group, target: 0 });
+  figures.add('failed requests', failed, { unit: 'calls', group, target: 0 });
 }

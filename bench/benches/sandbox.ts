@@ -4,11 +4,11 @@ import { up } from '../../sandbox/up.ts';
 import type { Bench } from '../bench.ts';
 import { Measurements } from '../measurement.ts';
 
-const BASELINE = 'a Node process that does nothing';
+const BASELINE = 'an empty Node process';
 
 export const sandbox: Bench = {
   name: 'sandbox',
-  what: '`sandbox up` by step and `sandbox down`, the toolchain being cached, beside the start of an empty Node process.',
+  what: 'Starting and stopping the sandbox',
   async run({ repeat, say }) {
     const figures = new Measurements();
     for (let round = 1; round <= repeat; round++) {

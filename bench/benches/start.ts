@@ -9,8 +9,8 @@ import { Measurements } from '../measurement.ts';
 
 type Phases = readonly (readonly [phase: string, end: RegExp])[];
 
-/** Lines of `npm start` that end a phase, in their order. */
-const ANSWERED = ['zone, to the pod that answered', /^ {2}the zone is ready after /] as const;
+/** The output lines of `npm start` that end each phase, in order. */
+const ZONE_READY = ['zone creation', /^ {2}the zone is ready after /] as const;
 const CHAPTER = (name: string) => [name, new RegExp(`^  ${name}: `)] as const;
 const CHAPTERS = [
   CHAPTER('service apply'),
@@ -19,33 +19,32 @@ const CHAPTERS = [
   CHAPTER('node join'),
   CHAPTER('node remove'),
 ] as const;
-const SHOWN = ['last words', /^The demo finished after /] as const;
-const DOWN = ['taking everything down', /^✓ sandbox down/] as const;
+const FINISHED = ['summary', /^The demo finished after /] as const;
+const DOWN = ['sandbox down', /^✓ sandbox down/] as const;
 const UNBAKED_PHASES: Phases = [
   ['sandbox up, while the recipe is packed', /^Temporal UI:/],
   ['uploading the recipe', /^ {2}workflow BakeAmi,/],
   ['bake', /^ {2}workflow CreateZone,/],
-  ANSWERED,
+  ZONE_READY,
   ...CHAPTERS,
-  SHOWN,
+  FINISHED,
   DOWN,
 ];
 const BAKED_PHASES: Phases = [
   ['sandbox up', /^Temporal UI:/],
   ['finding the image of the recipe', /^ {2}workflow CreateZone,/],
-  ANSWERED,
+  ZONE_READY,
   ...CHAPTERS,
-  SHOWN,
+  FINISHED,
   DOWN,
 ];
 
-const UNBAKED = 'toolchain cached, nothing baked';
+const UNBAKED = 'image not baked';
 const BAKED = 'image baked';
-const COLD = 'nothing cached';
 
 export const start: Bench = {
   name: 'start',
-  what: '`npm start -- --once` from its start until everything is shown, as its own progress tells; the service is asked 200 times a second while it is rolled and while a worker goes. The first round of each run bakes, from a cache that holds the toolchain and nothing else (no recipe, bundle or source image); the later ones find the image.',
+  what: 'The demo, `npm start -- --once`, with and without a baked image',
   async run({ repeat, say }) {
     const figures = new Measurements();
     for (let round = 1; round <= repeat; round++) {
@@ -59,14 +58,7 @@ export const start: Bench = {
       }
       say(`${round} of ${repeat}`);
     }
-    const cold = {
-      name: 'whole',
-      group: COLD,
-      unit: 's',
-      values: [],
-      note: 'needs an empty cache of tools',
-    } as const;
-    return [...figures.all(), cold];
+    return figures.all();
   },
 };
 
@@ -82,14 +74,13 @@ async function once(
     const line = lines.find(({ text }) => end.test(text));
     if (!line) throw new Error(`Cannot tell when "${phase}" ended: expected a line like ${end}`);
     figures.add(phase, line.at - before, { unit: 's', group });
-    if (phase === ANSWERED[0]) figures.add('until a pod answered', line.at, { unit: 's', group });
-    if (phase === SHOWN[0])
-      figures.add('whole: until everything is shown', line.at, { unit: 's', group, target });
+    if (phase === ZONE_READY[0]) figures.add('until the zone is ready', line.at, { unit: 's', group });
+    if (phase === FINISHED[0]) figures.add('whole demo', line.at, { unit: 's', group, target });
     before = line.at;
   }
 }
 
-/** As the cache is where tools were obtained and nothing else was done. */
+/** Creates a cache folder that holds the downloaded tools and nothing else. */
 function cacheOfToolsOnly(): string {
   const folder = mkdtempSync(`${sandboxHome()}-cache-`);
   for (const part of ['tools', 'go'])

@@ -8,13 +8,13 @@ import type * as latency from '../workflows/latency.ts';
 
 const QUEUE = 'bench';
 const WORKFLOWS = join(import.meta.dirname, '../workflows/latency.ts');
-const BASELINE = 'an empty workflow, started and awaited';
+const BASELINE = 'an empty workflow';
 const STEPS = 10;
 const AT_ONCE = 100;
 
 export const temporal: Bench = {
   name: 'temporal',
-  what: "What a step costs in Temporal itself: the sandbox's own server, one worker, activities that do nothing.",
+  what: 'The latency of Temporal itself, with activities that do nothing',
   run({ repeat }) {
     Runtime.install({ logger: new DefaultLogger('WARN') });
     return withSandbox(
@@ -49,14 +49,14 @@ async function measure(client: Client, repeat: number): Promise<readonly Measure
     return performance.now() - began;
   };
   await milliseconds('empty', []); // the first one loads the bundle
-  // Latencies are short: more of them, for a middle that means something.
+  // Latencies are short and noisy, so take more samples.
   for (let round = 0; round < repeat * 10; round++) {
     const alone = await milliseconds('empty', []);
     figures.add(BASELINE, alone, { unit: 'ms' });
     const steps = (await milliseconds('sequence', [STEPS])) - alone;
-    figures.add('an activity after another, each', steps / STEPS, { unit: 'ms', baseline: BASELINE });
+    figures.add('one activity', steps / STEPS, { unit: 'ms', baseline: BASELINE });
     const inside = (await milliseconds('locally', [STEPS])) - alone;
-    figures.add('a local activity after another, each', inside / STEPS, { unit: 'ms', baseline: BASELINE });
+    figures.add('one local activity', inside / STEPS, { unit: 'ms', baseline: BASELINE });
   }
   for (let round = 0; round < repeat; round++) {
     const seconds = (await milliseconds('atOnce', [AT_ONCE])) / 1000;

@@ -7,12 +7,12 @@ import { runCli } from '../cli.ts';
 import { withSandbox } from '../home.ts';
 import { Measurements } from '../measurement.ts';
 
-/** A whole number of heartbeats, and of looks from a border. */
+/** A multiple of both the heartbeat interval and the border's health check interval. */
 const IDLE_MS = 20 * MINUTE;
 
 export const watch: Bench = {
   name: 'watch',
-  what: "What a watched zone in which nothing happens costs, by the Temporal server's own count of actions over twenty minutes. What comes once an hour or more seldom, about 60 a day, is not in it.",
+  what: 'Temporal actions per day of an idle zone that is watched',
   async run() {
     const figures = new Measurements();
     await withSandbox(async (state) => {
@@ -22,7 +22,7 @@ export const watch: Bench = {
       const before = await actionsOf(state);
       await sleep(IDLE_MS);
       const counted = (await actionsOf(state)) - before;
-      figures.add('actions of an idle zone, a day', (counted * DAY) / IDLE_MS, {
+      figures.add('Temporal actions per day', (counted * DAY) / IDLE_MS, {
         unit: 'calls',
         target: 1_500,
       });
@@ -31,7 +31,7 @@ export const watch: Bench = {
   },
 };
 
-/** The server chooses the port of its metrics itself. */
+/** Reads Temporal's action counter. The server picks its metrics port at random, so try all of its listening ports. */
 async function actionsOf({ processes, namespace }: SandboxState): Promise<number> {
   const pid = processes.find(({ name }) => name === 'temporal')?.pid;
   const sockets = (await run('ss', ['-Hltnp'])).split('\n').filter((line) => line.includes(`pid=${pid},`));

@@ -1,4 +1,4 @@
-/** Workflows that do nothing, to see what Temporal itself costs. */
+/** Workflows that do no work, to measure the latency of Temporal itself. */
 import { proxyActivities, proxyLocalActivities } from '@temporalio/workflow';
 
 interface Activities {

@@ -1,34 +1,31 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { countCalls } from '../../bench/calls.ts';
-import { Measurements, spread, type BenchResult } from '../../bench/measurement.ts';
-import { markdownOf, textOf } from '../../bench/report.ts';
-import { keep, newest } from '../../bench/results.ts';
+import { drawChart } from '../../bench/chart.ts';
 import { stage } from '../../bench/history.ts';
+import { Measurements, median, type BenchResult, type Measurement } from '../../bench/measurement.ts';
+import { CHART_FILE, formatResult, PAGE_FILE, renderPage } from '../../bench/report.ts';
+import { readResults, RESULTS_FILE, saveResult } from '../../bench/results.ts';
 
-const resultOf = (change: Partial<BenchResult>): BenchResult => ({
-  bench: 'boot',
-  what: 'Machines.',
+const resultOf = (bench: string, measurements: readonly Measurement[]): BenchResult => ({
+  bench,
+  what: 'A test',
   startedAt: '2030-01-02T03:04:05.678Z',
   seconds: 61.4,
-  commit: 'abc1234+',
-  computer: { processor: 'Z80', cores: 2, memoryGiB: 24, kernel: '6.1', system: 'Debian', node: '24.0.0' },
+  release: '9.0.0',
+  computer: { processor: 'Z80', cores: 2, memoryGiB: 24, node: '24.0.0' },
   load: { before: 0.5, after: 2.25 },
-  measurements: [],
-  ...change,
+  measurements,
 });
 
-test('min, median and max are of all values; the middle of an even number lies between two', () => {
-  assert.equal(spread([]), undefined);
-  assert.deepEqual(spread([3]), { min: 3, median: 3, max: 3 });
-  assert.deepEqual(spread([10, 2, 9]), { min: 2, median: 9, max: 10 });
-  assert.deepEqual(spread([4, 1, 3, 2]), { min: 1, median: 2.5, max: 4 });
+test('the median of an even number of values is the mean of the middle two', () => {
+  assert.deepEqual([[3], [10, 2, 9], [4, 1, 3, 2]].map(median), [3, 9, 2.5]);
 });
 
-test('values of one name are collected per group', () => {
+test('samples are collected by group and name', () => {
   const figures = new Measurements();
   figures.add('whole', 1, { unit: 's', group: 'cold' });
   figures.add('whole', 2, { unit: 's', group: 'warm' });
@@ -40,39 +37,47 @@ test('values of one name are collected per group', () => {
   ]);
 });
 
-test('a table shows ratios to the baseline, whether targets are met, and what was not measured', () => {
-  const measurements = [
+test('the terminal output shows ratios to the baseline and missed targets', () => {
+  const result = resultOf('boot', [
     { name: 'bare', unit: 's', values: [2, 4, 2] },
     { name: 'machine', unit: 's', values: [5], baseline: 'bare', target: 4 },
-    { name: 'worker', unit: 'MiB', values: [349.6], target: 350 },
-    { name: 'cold', unit: 's', values: [], note: 'elsewhere' },
-  ] as const;
-  const text = markdownOf(resultOf({ measurements }));
-  assert.match(text, /2030-01-02 03:04 UTC, commit `abc1234\+`, took 61 s/);
-  assert.match(text, /load average 0\.5 before and 2\.25 after/);
-  assert.match(text, /^\| bare \| 3 \| 2\.00 s \| 2\.00 s \| 4\.00 s \|  \|  \|$/m);
-  assert.match(text, /^\| machine \| 1 \| 5\.00 s \| 5\.00 s \| 5\.00 s \| 2\.50 \| MISSES 4\.00 s \|$/m);
-  assert.match(text, /^\| worker \|.* \| within 350 MiB \|$/m);
-  assert.match(text, /^\| cold \| 0 \|  \| unmeasured: elsewhere \|/m);
-  assert.match(textOf(resultOf({ measurements })), /^boot: machine: 5\.00 s, MISSES 4\.00 s$/m);
+    { name: 'worker', group: 'memory', unit: 'MiB', values: [349.6], target: 350 },
+  ]);
+  assert.deepEqual(formatResult(result).split('\n'), [
+    'boot: bare: 2.00 s',
+    'boot: machine: 5.00 s (misses target: 4.00 s), 2.50 × baseline',
+    'boot: memory/worker: 350 MiB',
+  ]);
 });
 
-test('of the results that were kept, the newest of each bench counts', (t) => {
+test('a run replaces the figures of its benchmark and keeps all others', (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-results-'));
   t.after(() => rmSync(folder, { recursive: true }));
-  const file = join(folder, 'below', 'results.jsonl');
-  assert.equal(newest(file).size, 0);
-  for (const [bench, seconds] of [
-    ['boot', 1],
-    ['pack', 2],
-    ['boot', 3],
-  ] as const)
-    keep(resultOf({ bench, seconds }), file);
-  assert.equal(newest(file).get('boot')?.seconds, 3);
-  assert.equal(newest(file).get('pack')?.seconds, 2);
+  const file = join(folder, 'results.json');
+  copyFileSync(RESULTS_FILE, file);
+  const result = resultOf('sandbox', [
+    { name: 'up', unit: 's', values: [7, 9, 8] },
+    { name: 'up: not published', unit: 's', values: [1] },
+  ]);
+  saveResult(result, file);
+
+  const [before, after] = [readResults(), readResults(file)];
+  assert.deepEqual(after.benchmarks['sandbox']?.figures, { up: { median: 8, unit: 's', samples: 3 } });
+  assert.deepEqual({ ...after.benchmarks, sandbox: null }, { ...before.benchmarks, sandbox: null });
+  assert.deepEqual(after.manual, before.manual);
+  const page = renderPage(after);
+  assert.match(page, /^\| `sandbox up` \| 8\.00 s \|\n\| `sandbox down` \| not measured \|$/m);
+  assert.match(page, /January 2030, before release 9\.0\.0; 2 cores of Z80, .*; load average 2; 3 samples/);
 });
 
-test('calls are counted by service and by what they do', () => {
+test('the page and its chart are current (to update them: node bench/report.ts)', () => {
+  const results = readResults();
+  const withoutPadding = (page: string): string => page.replace(/ +/g, ' ').replace(/--+/g, '--');
+  assert.equal(withoutPadding(readFileSync(PAGE_FILE, 'utf8')), withoutPadding(renderPage(results)));
+  assert.equal(readFileSync(CHART_FILE, 'utf8'), drawChart(results.benchmarks['hollow-roll']!));
+});
+
+test('calls are counted by service and class of action', () => {
   const actions = ['DescribeVpcs', 'DescribeSubnets', 'CreateVpc', 'DeleteVpc', 'ModifyVpcAttribute'];
   const calls = actions.map((action, sequence) => ({ sequence, service: 'ec2', action, status: 200 }));
   const counted = countCalls([...calls, { sequence: 9, service: 's3', action: 'GetObject', status: 404 }]);
@@ -88,7 +93,7 @@ test('calls are counted by service and by what they do', () => {
   );
 });
 
-test('a stage lasts from the first scheduled to the last ended of its activities', () => {
+test('a stage lasts from the start of its first activity to the end of its last', () => {
   const activity = (type: string, from: number, to: number) => ({ type, summary: '', from, to, attempts: 1 });
   const activities = [activity('vpc.create', 1, 2), activity('vpc.ready', 2.5, 4), activity('sweep', 3, 9)];
   const operation = { workflowId: 'x', seconds: 9, events: 1, bytes: 1, activities };

@@ -1,4 +1,4 @@
-/** How long it takes from a node's word that an instance serves until every router has loaded it. */
+/** Measures the time from an instance's registration in discovery until every router has loaded it. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withDiscovery } from '../activities/cloud/etcd/discovery.ts';
 import type { EtcdAccess } from '../activities/cloud/etcd/client.ts';
@@ -7,8 +7,8 @@ import { agentKey, definitionKey, memberKey, presenceKey } from '../domain/disco
 
 const [NODE, SERVICE] = ['i-0bench.worker.zone.local', 'announced'];
 
-/** @returns seconds of each, the quickest first */
-export async function announcements(access: EtcdAccess, count: number): Promise<number[]> {
+/** @returns the latency of each registration in seconds, in ascending order */
+export async function measureRegistrations(access: EtcdAccess, count: number): Promise<number[]> {
   const put = (key: string, value: object) =>
     withDiscovery(access, (client) => client.put(key).value(JSON.stringify(value)).exec());
   await put(memberKey(NODE), { podCidr: '127.18.0.0/16', instanceId: 'i-0bench', name: 'worker-9' });
