@@ -9,7 +9,7 @@ import type { Prepare } from '../shared/perform.ts';
 import { plansOperation, startsOperation } from '../shared/operation-command.ts';
 import { addAccessCommands } from './access.ts';
 import { addHealthCommands } from './health.ts';
-import { listZones, type ShowOptions } from './show.ts';
+import type { ShowOptions } from './show.ts';
 import { addWatchCommand } from './watch.ts';
 
 const FILE = 'zone file';
@@ -48,7 +48,11 @@ export function addZoneCommands(program: CliCommand): void {
     .option('--all', 'include destroyed zones')
     .description("list the environment's zones")
     .example('zone list')
-    .action(verb(listZones));
+    .action(
+      verb(async (output, options: { all?: boolean }) =>
+        (await import('./show.ts')).listZones(output, options),
+      ),
+    );
 
   zone
     .command('show')

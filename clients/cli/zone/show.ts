@@ -1,11 +1,14 @@
-/** `zonewright zone show` and `zone list`. */
+/** `zonewright zone show` and `zone list`. Import this file lazily: it loads the AWS and Temporal clients. */
+import { withAws } from '../../../connections/aws.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import type { ZoneManifest } from '../../../domain/zone/state/manifest.ts';
 import { lookOver } from '../../overview/zone.ts';
 import { table, type Output } from '../../terminal/output.ts';
 import { zoneText } from '../../terminal/zone.ts';
 import { warnUnreadable } from '../../unreadable.ts';
+import { readEnvironment } from '../../zones/environment.ts';
 import { findZone } from '../../zones/find-zone.ts';
+import { listManifests } from '../../zones/manifests.ts';
 
 export interface ShowOptions {
   readonly parts?: boolean;
@@ -27,10 +30,6 @@ export async function printZone(output: Output, name: string, { parts, svg }: Sh
 }
 
 export async function listZones(output: Output, { all }: { all?: boolean }): Promise<void> {
-  const { loadContext } = await import('../../../connections/contexts.ts');
-  const { withAws } = await import('../../../connections/aws.ts');
-  const { listManifests } = await import('../../zones/manifests.ts');
-  const { readEnvironment } = await import('../../zones/environment.ts');
   const context = loadContext();
   const { bucket } = context.store;
   const [manifests, record] = await withAws(context, (aws) =>
