@@ -26,7 +26,7 @@ export const resultText = (result: unknown): string =>
 /** Omits the time while a step is being undone, because `startedAt` refers to the step and not to its undo. */
 const stepLine = ({ state, summary, startedAt }: StepView): string =>
   state === 'undoing'
-    ? `undoing: ${printable(summary)}`
+    ? `being undone: ${printable(summary)}`
     : `running: ${printable(summary)}${startedAt ? ` since ${moment(startedAt)}` : ''}`;
 
 /** The DNS records that the user must add, as a table for copying into a DNS provider's form. */
