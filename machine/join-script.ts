@@ -52,7 +52,10 @@ export function joinScript({ hosts, architecture, expiresAt, ...given }: JoinScr
   ].join('\n');
 }
 
-/** HTTP proxy settings for the installation, apt and containerd, as in Promenade. The zone's own addresses bypass the proxy. */
+/**
+ * HTTP proxy settings for the installation, apt and containerd, as in Promenade. The zone's own addresses bypass the
+ * proxy.
+ */
 function proxySettings({ cidr, proxy }: JoinScript['hosts'], { cluster, host }: MachineConfigInput) {
   if (proxy === undefined) return { environment: {}, files: {} };
   const { url, except } = proxy;

@@ -1,4 +1,7 @@
-/** Worker command lines of 0.1.0, which had no `keeper` host: its `aws` workers ran the zone lock manager's activities. */
+/**
+ * Worker command lines of 0.1.0, which had no `keeper` host: its `aws` workers ran the zone lock manager's
+ * activities.
+ */
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { noteDeprecated } from '../connections/deprecation.ts';
 import type { Host } from './host.ts';

@@ -14,7 +14,10 @@ import { readStored } from '../domain/store/formats.ts';
 
 type Store = Pick<MachineStore, 'keys' | 'get' | 'put'>;
 
-/** Longer than the signer's polling interval. The signer can miss a request made in the same second as its last answer. */
+/**
+ * Longer than the signer's polling interval. The signer can miss a request made in the same second as its last
+ * answer.
+ */
 const ASK_AGAIN_MS = 30_000;
 /** After this long the values are fetched again, so that a rotated secret takes effect. */
 const CACHE_MS = MINUTE;

@@ -20,7 +20,9 @@ import type { WorkerTracing } from './spans.ts';
 import { tracingOfWorker } from './tracing.ts';
 import { deploymentOptions, introduce, keepIntroduced, versionOf } from './version.ts';
 
-/** The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role. */
+/**
+ * The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role.
+ */
 export const HOSTS = ['workflows', 'aws', 'pki', 'keeper'] as const;
 export type Host = (typeof HOSTS)[number];
 
@@ -32,7 +34,10 @@ export const settings = {
   pollMs: Number(process.env['ZONEWRIGHT_POLL_MS'] ?? 2_000),
   /** A request that takes longer has an unknown outcome. */
   requestTimeoutMs: Number(process.env['ZONEWRIGHT_REQUEST_TIMEOUT_MS'] ?? 30_000),
-  /** The longest request timeout of any worker, including those in zones. A lost lock is not granted again for this long. */
+  /**
+   * The longest request timeout of any worker, including those in zones. A lost lock is not granted again for this
+   * long.
+   */
   longestRequestMs: Number(process.env['ZONEWRIGHT_LONGEST_REQUEST_MS'] ?? LONGEST_REQUEST_MS),
 };
 

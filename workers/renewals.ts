@@ -58,7 +58,9 @@ export async function keepRenewed(clients: Signer, bucket: string, signal: Abort
   }
 }
 
-/** Deletes the OAuth 2.0 clients of removed services. A separate loop, so that a slow provider delays no certificate. */
+/**
+ * Deletes the OAuth 2.0 clients of removed services. A separate loop, so that a slow provider delays no certificate.
+ */
 export async function keepClientsForgotten(
   clients: Signer,
   bucket: string,

@@ -7,7 +7,7 @@ import { HOSTS, runWorkers, type Host } from './host.ts';
 const isHost = (name: string): name is Host => (HOSTS as readonly string[]).includes(name);
 
 /**
- * Runs a Temporal worker process until it is told to stop: `zonewright worker` and `node workers/main.ts`. Its connections
+ * Runs a Temporal worker process until it is signalled to stop: `zonewright worker` and `node workers/main.ts`. Its connections
  * come from the context (`ZONEWRIGHT_CONTEXT`).
  *
  * @param args `[--host workflows,aws,pki,keeper] [--take-over] [--metrics ADDRESS:PORT] [--record FILE]`

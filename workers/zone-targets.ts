@@ -1,4 +1,6 @@
-/** Serves the services' scrape targets to the zone's Prometheus: https://prometheus.io/docs/prometheus/latest/http_sd/ */
+/**
+ * Serves the services' scrape targets to the zone's Prometheus: https://prometheus.io/docs/prometheus/latest/http_sd/
+ */
 import { createServer, type Server } from 'node:http';
 import type { ServicesAccess } from '../activities/service/access.ts';
 import { targetsIn } from '../activities/service/metrics-targets.ts';

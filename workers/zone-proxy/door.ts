@@ -12,7 +12,10 @@ export interface Identity {
   readonly privateKey: Buffer;
 }
 
-/** Supplies gRPC with the server certificate and the trusted CAs, and maps each CA to its zone. Both can change at runtime. */
+/**
+ * Supplies gRPC with the server certificate and the trusted CAs, and maps each CA to its zone. Both can change at
+ * runtime.
+ */
 export class Door implements experimental.CertificateProvider {
   #identity: Identity;
   readonly #identityListeners = new Set<experimental.IdentityCertificateUpdateListener>();

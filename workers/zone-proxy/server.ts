@@ -38,7 +38,10 @@ const FORWARDED_HEADERS = [
   'supported-server-versions',
   'supported-features',
 ];
-/** A border that loses power closes no connection. Without keepalives its polls would swallow tasks for another minute. */
+/**
+ * A border that loses power closes no connection. Without keepalives its polls would swallow tasks for another
+ * minute.
+ */
 const KEEPALIVE = { 'grpc.keepalive_time_ms': 5_000, 'grpc.keepalive_timeout_ms': 15_000 };
 const passThrough = (bytes: Buffer): Buffer => bytes;
 

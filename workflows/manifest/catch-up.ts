@@ -25,9 +25,10 @@ export async function catchUp<K extends InEtcd>(
   if (plans.length === 0) return;
   const { environment } = operation.input;
   const owner = { environment, zone, operation: operation.id, step, incarnation: 1, name: zone };
+  const apply = verb === 'add' ? operation.mutate['restored.add'] : operation.mutate['restored.forget'];
   const all = async () => {
     for (const batch of batchesOf(plans, BATCH_SIZES[kind]))
-      await operation.mutate[`restored.${verb}`]({ kind, owner, plans: batch }, summary, zone);
+      await apply({ kind, owner, plans: batch }, summary, zone);
   };
   await operation.asStep(step, all, summary);
 }

@@ -125,7 +125,9 @@ function openLedger(
   const noted = new Set(madeBefore(operation).keys());
   let pending: ManifestEntry[] = [];
   let writing: Promise<void> = Promise.resolve();
-  /** The write shared by all steps that start now. With a write each, they would also wait for steps that start later. */
+  /**
+   * The write shared by all steps that start now. With a write each, they would also wait for steps that start later.
+   */
   let next: Promise<void> | undefined;
   const write = async (state?: ZoneState) => {
     // Batched, so that no payload grows with the number of concurrent steps.

@@ -11,7 +11,9 @@ type Known = Pick<Drained, 'ready' | 'blocked'>;
 type DrainedNode = RemovePlan & Known & { readonly uid: string };
 type DrainRequest = Omit<Drain, 'known'>;
 
-/** `dead`: the machine stopped, so its pods will not terminate. `left`: the user chose to terminate it with its pods. */
+/**
+ * `dead`: the machine stopped, so its pods will not terminate. `left`: the user chose to terminate it with its pods.
+ */
 export type Emptied = 'empty' | 'dead' | 'left';
 
 /** Time that newly evicted pods get before the user is asked. */

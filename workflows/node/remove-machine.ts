@@ -99,7 +99,9 @@ export async function removeMachine(
   };
 }
 
-/** Describes the node and its pods. `undefined` if the zone does not respond and the user removes the machine anyway. */
+/**
+ * Describes the node and its pods. `undefined` if the zone does not respond and the user removes the machine anyway.
+ */
 async function describeNode(operation: Operation, plan: RemovePlan): Promise<NodeSeen | undefined> {
   const { node, instanceId, machine, zone } = plan;
   if (node === undefined) return undefined;

@@ -26,7 +26,9 @@ export async function mustBeSpared(
   if (alive && remove.role === 'director') await refuseUnlessSpared(operation, remove);
 }
 
-/** Only a border can write to discovery, and the new machine may be the zone's only border, so these steps come last. */
+/**
+ * Only a border can write to discovery, and the new machine may be the zone's only border, so these steps come last.
+ */
 const isInDiscovery = ({ kind }: Pick<ManifestEntry, 'kind'>): boolean => kind === 'discovery-member';
 
 /**

@@ -37,7 +37,9 @@ type UnfencedActivities = ReturnType<typeof admissionMutations> &
 type InputOf<Activity> = Activity extends (input: infer I) => unknown ? I : never;
 type ResultOf<Activity> = Activity extends (input: never) => Promise<infer R> ? R : never;
 
-/** One function for each activity, taking the activity's input and then `Args`. Remapping keys would break navigation. */
+/**
+ * One function for each activity, taking the activity's input and then `Args`. Remapping keys would break navigation.
+ */
 type Calls<Activities, Args extends unknown[]> = {
   readonly [N in keyof Activities]: (
     input: InputOf<Activities[N]>,
@@ -53,7 +55,10 @@ export type ReadResult<N extends keyof QueryActivities> = ResultOf<QueryActiviti
 /** A mutation's input without the lease, which the runtime adds. */
 export type MutationInput<N extends keyof MutationActivities> = InputOf<MutationActivities[N]>;
 
-/** Makes `proxy[name](input, ...args)` call `call(name, input, ...args)`. It adds no promise, so replays are unaffected. */
+/**
+ * Makes `proxy[name](input, ...args)` call `call(name, input, ...args)`. It adds no promise, so replays are
+ * unaffected.
+ */
 export function activityProxy<Activities, Args extends unknown[]>(
   call: (name: string, input: unknown, ...args: Args) => Promise<unknown>,
 ): Calls<Activities, Args> {

@@ -1,4 +1,6 @@
-/** An operation's side of the zone lock: requesting it from the lock manager, waiting in the queue, and releasing it. */
+/**
+ * An operation's side of the zone lock: requesting it from the lock manager, waiting in the queue, and releasing it.
+ */
 import {
   ApplicationFailure,
   CancellationScope,

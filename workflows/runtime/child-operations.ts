@@ -18,14 +18,18 @@ import type { Stuck } from './questions.ts';
 export const undoneBy = ({ undos }: Operation, { what: step }: Part, by: Part): void =>
   undos.addPart({ step, by });
 
-/** Runs a child operation as a step. The child asks about its own failures first; this operation asks if it gives up. */
+/**
+ * Runs a child operation as a step. The child asks about its own failures first; this operation asks if it gives up.
+ */
 export async function doPart(operation: Operation, child: Part): Promise<void> {
   const { what } = child;
   await operation.gate();
   await operation.orDecide(what, () => operation.asStep(what, () => start(operation, child), child.id));
 }
 
-/** Undoes the child operations, last first. If one undo fails, the earlier children stay, since it may depend on them. */
+/**
+ * Undoes the child operations, last first. If one undo fails, the earlier children stay, since it may depend on them.
+ */
 export async function takeBackParts(operation: Operation): Promise<Stuck[]> {
   const { status, undos } = operation;
   const parts = undos.parts.toReversed();

@@ -37,7 +37,10 @@ export function whyAborted({ decisions }: OperationStatus): string {
   return decision?.reason ? ` (${personName(decision)}${reasonSuffix(decision.reason)})` : '';
 }
 
-/** Installs the `explain` and `progress` queries and the pause, resume, abort and decide updates, with their validators. */
+/**
+ * Installs the `explain` and `progress` queries and the pause, resume, abort and decide updates, with their
+ * validators.
+ */
 export function installControls(status: OperationStatus, abort: () => void): void {
   let aborting = false;
   const ended = () => hasEnded(status.phase);

@@ -12,7 +12,10 @@ import { reasonOf, UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.t
 /** Type of the failure that ends an operation without a rollback. */
 export const KEEP = 'Kept';
 
-/** Ids from a `ForeignResource` failure: resources that have our tags or name but are not ours. A sweep must leave them. */
+/**
+ * Ids from a `ForeignResource` failure: resources that have our tags or name but are not ours. A sweep must leave
+ * them.
+ */
 export function foreignIds(error: unknown): readonly string[] {
   if (error instanceof ApplicationFailure && error.type === 'ForeignResource') {
     const [details] = (error.details ?? []) as readonly { readonly ids?: readonly string[] }[];

@@ -16,7 +16,10 @@ export function queueOf(kind: Kind, zone: string | undefined): string {
   return zoneQueue(zone);
 }
 
-/** Options of an activity on this queue. A border that lacks an activity will still lack it later, so that is not retried. */
+/**
+ * Options of an activity on this queue. A border that lacks an activity will still lack it later, so that is not
+ * retried.
+ */
 export function onQueue(taskQueue: string, given: ActivityOptions): ActivityOptions {
   const options = given.summary === undefined ? given : { ...given, summary: markdownSummary(given.summary) };
   if (!taskQueue.startsWith(zoneQueue(''))) return { ...options, taskQueue };

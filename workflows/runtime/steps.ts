@@ -45,7 +45,9 @@ export interface ApplyOptions {
   readonly refs?: Refs;
   /** Always undone at the end, also after success. */
   readonly temporary?: boolean;
-  /** Part of the resources' identity. Raise it to create new resources instead of finding those of an earlier attempt. */
+  /**
+   * Part of the resources' identity. Raise it to create new resources instead of finding those of an earlier attempt.
+   */
   readonly incarnation?: number;
   /** Where to record the steps, for resources that outlive the operation. */
   readonly ledger?: Ledger;

@@ -22,7 +22,10 @@ import { askAboutUndo, type Asking, type Stuck } from './questions.ts';
 import { onQueue, queueOf } from './queues.ts';
 import { LOOK, UNDO } from './retries.ts';
 
-/** How to undo one step. It is registered before the step is scheduled, since a step that times out may still take effect. */
+/**
+ * How to undo one step. It is registered before the step is scheduled, since a step that times out may still take
+ * effect.
+ */
 export interface UndoEntry {
   readonly kind: Kind;
   /** Includes the step's result once that is known, so that the resource is found even if it was modified since. */
@@ -235,7 +238,9 @@ const MAX_SWEEPS = 4;
 export interface SweepOptions {
   /** Ids to ignore: committed resources, and resources of others that carry our tags. */
   readonly kept: ReadonlySet<string>;
-  /** Undos for resources that appear late. Anything else is only reported, never deleted, because tags can be forged. */
+  /**
+   * Undos for resources that appear late. Anything else is only reported, never deleted, because tags can be forged.
+   */
   readonly undos: readonly UndoEntry[];
   /** The kinds to search (default: all). */
   readonly kinds?: readonly Kind[];

@@ -1,4 +1,7 @@
-/** Rolls a service: starts new instances, retires old ones, and checks the result. `rolling-service-update.ts` lists the steps. */
+/**
+ * Rolls a service: starts new instances, retires old ones, and checks the result. `rolling-service-update.ts` lists
+ * the steps.
+ */
 import { patched } from '@temporalio/workflow';
 import type { FoundService } from '../../activities/service/describe.ts';
 import { moment } from '../../domain/text/time.ts';
@@ -213,7 +216,10 @@ function withoutInstances(
   });
 }
 
-/** The state of the instances to stop. If only part of a generation stops, its unhealthy instances are assumed to be in that part. */
+/**
+ * The state of the instances to stop. If only part of a generation stops, its unhealthy instances are assumed to be
+ * in that part.
+ */
 const statusOf = (going: readonly Generation[], found: FoundService['generations']): Going[] =>
   going.map((one) => {
     const {
@@ -255,7 +261,9 @@ async function commit(operation: Operation, plan: RollPlan, recorder: ServicesKe
   });
 }
 
-/** Once the canary's instances are up, lets them serve next to the old ones until the user decides or the pause ends. */
+/**
+ * Once the canary's instances are up, lets them serve next to the old ones until the user decides or the pause ends.
+ */
 async function tryCanary(operation: Operation, plan: RollPlan, count: number): Promise<void> {
   const { service, next, hash, canary } = plan;
   if (canary?.count !== count) return;

@@ -1,4 +1,5 @@
 /** The plan steps of a roll or an adjustment. Each links to the resource handler that performs and undoes it. */
+/* oxlint-disable no-unused-vars -- imported for the links in the comments */
 import type {
   serviceDefinitionHandler,
   servicePlacementHandler,
@@ -10,6 +11,7 @@ import type {
   serviceShrinkHandler,
   serviceWithdrawalHandler,
 } from '../../activities/service/rollout-handlers.ts';
+/* oxlint-enable no-unused-vars */
 import type { PlannedStep } from '../../domain/plan.ts';
 import { instancesText } from '../../domain/services/state/instances.ts';
 import { nodesText } from '../../domain/services/plan/placement.ts';

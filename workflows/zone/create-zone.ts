@@ -168,7 +168,10 @@ async function waitForDelegation(operation: Operation, plan: ZonePlan, refs: Ref
   }
 }
 
-/** Checks with real requests from inside the zone: etcd, API server, controllers, nodes, router, a test pod and its DNS. */
+/**
+ * Checks with real requests from inside the zone: etcd, API server, controllers, nodes, router, a test pod and its
+ * DNS.
+ */
 async function checkZoneHealth(operation: Operation, plan: ZonePlan, refs: Refs) {
   const { zone, hash, gates } = plan;
   const gate = gates.find((one): one is HealthGate => one.gate === 'health');

@@ -94,7 +94,9 @@ export async function lookAtClusterMade(raw: unknown): Promise<ClusterMade> {
   );
 }
 
-/** Runs the health checks of zone creation once. A failed check is reported as a problem and does not stop the others. */
+/**
+ * Runs the health checks of zone creation once. A failed check is reported as a problem and does not stop the others.
+ */
 export async function clusterOf(zone: string, wanted: Wanted = {}): Promise<ClusterState> {
   const once = (what: string) => ({ ...shortTimeouts(`checking ${what}`), ...ONCE });
   const [etcd, api, routing] = await Promise.all([

@@ -16,14 +16,18 @@ import { knownOf, type MachinesSeen } from '../../domain/zone/state/witnesses.ts
 import { scheduleRead } from '../runtime/activities.ts';
 import type { WatchState } from './watch-state.ts';
 
-/** Backoff after consecutive failed checks. It starts short, so that one failure does not blind the watch for minutes. */
+/**
+ * Backoff after consecutive failed checks. It starts short, so that one failure does not blind the watch for minutes.
+ */
 export const troubleMs = (failures: number): number => Math.min(5 * MINUTE, 10_000 * 2 ** (failures - 1));
 /** Longest duration of each poll. The border's poll sends no heartbeats, so its death goes unnoticed for this long. */
 const POLL_MS = { machines: HOUR, cluster: 5 * MINUTE };
 
 type Place = Pick<WatchState, 'zone' | 'bucket'> & StandingApproval;
 
-/** Turns an activity failure into text, so that the watch survives expired credentials or a temporarily wrong policy. */
+/**
+ * Turns an activity failure into text, so that the watch survives expired credentials or a temporarily wrong policy.
+ */
 export function reasonOrThrow(error: unknown): string {
   if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
   return reasonOf(error);
@@ -59,7 +63,9 @@ const pollFromBorder = (
     zone,
   );
 
-/** Runs both checks and holds their latest results. A string in place of a result is the reason why the check failed. */
+/**
+ * Runs both checks and holds their latest results. A string in place of a result is the reason why the check failed.
+ */
 export class Sight {
   machines: MachinesSeen | string | undefined;
   cluster: ClusterHealth | string | undefined;
@@ -134,7 +140,10 @@ export class Sight {
     }
   }
 
-  /** A dead EC2 poll is noticed only after minutes, so it is restarted when a border reports a newly unresponsive machine. */
+  /**
+   * A dead EC2 poll is noticed only after minutes, so it is restarted when a border reports a newly unresponsive
+   * machine.
+   */
   #noteSilent({ silent }: ClusterHealth): void {
     const before = this.#silent;
     this.#silent = Object.values(silent).flat();

@@ -49,7 +49,10 @@ export const zoneWatch = async (raw: unknown): Promise<void> => {
   if (last !== undefined) await continueAsNew<typeof zoneWatch>(last);
 };
 
-/** The workflow lives as long as its zone, so it moves to each new release. Every change to its commands needs `patched()`. */
+/**
+ * The workflow lives as long as its zone, so it moves to each new release. Every change to its commands needs
+ * `patched()`.
+ */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneWatch);
 
 /** @returns the input of the next run, or `undefined` once the zone is destroyed */
