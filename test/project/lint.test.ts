@@ -14,7 +14,7 @@ interface Finding {
 
 const IMPORTS = 'eslint(no-restricted-imports)';
 
-/** Lints these files as a checkout of their own, with the project's rules. */
+/** Lints these files in a temporary project, with the project's rules. */
 function lint(files: Readonly<Record<string, string>>): Finding[] {
   const project = mkdtempSync(join(tmpdir(), 'zonewright-lint-'));
   try {
@@ -51,9 +51,9 @@ const VIOLATIONS: ReadonlyArray<readonly [file: string, imports: string, reason:
   ['machine/bad.ts', '../agents/join.ts', /Imports point one way/],
   ['agents/bad.ts', '../activities/vpc.ts', /domain\/ only/],
   ['agents/bad.ts', '../machine/units.ts', /types of machine\/ only/],
-  ['agents/router/bad.ts', '../presence/presence.ts', /programs of their own/],
+  ['agents/router/bad.ts', '../presence/presence.ts', /separate programs/],
   ['activities/bad.ts', '../workflows/operation.ts', /Imports point one way/],
-  ['activities/node/bad-handler.ts', '../../sandbox/state.ts', /does not know the sandbox/],
+  ['activities/node/bad-handler.ts', '../../sandbox/state.ts', /may import the sandbox/],
   ['activities/node/bad-handler.ts', './drain-mutations.ts', /pass it their lease/],
   ['activities/zone/bad-queries.ts', '../network/vpc-handlers.ts', /Queries change nothing/],
   ['activities/zone/bad-queries.ts', '../../workflows/index.ts', /Imports point one way/],
@@ -64,17 +64,17 @@ const VIOLATIONS: ReadonlyArray<readonly [file: string, imports: string, reason:
   ['workflows/bad.ts', '../activities/index.ts', /types of activities only/],
   ['workflows/runtime/bad.ts', '../zone/create-zone.ts', /belongs in runtime/],
   ['workflows/etcd/bad.ts', '../node/drain.ts', /belongs in runtime/],
-  ['clients/bad.ts', '../activities/vpc.ts', /Clients ask and workflows decide/],
+  ['clients/bad.ts', '../activities/vpc.ts', /must not import activities/],
   ['clients/cli/bad.ts', '../../workflows/index.ts', /types of workflows only/],
-  ['clients/bad.ts', '../sandbox/up.ts', /does not know the sandbox/],
-  ['clients/slack/bad.ts', '../cli/node-join.ts', /nobody imports them/],
-  ['clients/requests/bad.ts', '../slack/text.ts', /nobody imports them/],
-  ['clients/cli/bad.ts', '../slack/text.ts', /shares nothing with it/],
+  ['clients/bad.ts', '../sandbox/up.ts', /may import the sandbox/],
+  ['clients/slack/bad.ts', '../cli/node-join.ts', /must not import cli\/ or slack/],
+  ['clients/requests/bad.ts', '../slack/text.ts', /must not import cli\/ or slack/],
+  ['clients/cli/bad.ts', '../slack/text.ts', /may only start the Slack bot/],
   ['connections/bad.ts', '../clients/cli/program.ts', /domain\/ only/],
   ['connections/bad.ts', '../sandbox/state.ts', /domain\/ only/],
-  ['workers/bad.ts', '../clients/cli/program.ts', /load no command line/],
-  ['workers/bad.ts', '../sandbox/up.ts', /does not know the sandbox/],
-  ['sandbox/bad.ts', '../workers/main.ts', /imports none of its code/],
+  ['workers/bad.ts', '../clients/cli/program.ts', /must not import clients/],
+  ['workers/bad.ts', '../sandbox/up.ts', /may import the sandbox/],
+  ['sandbox/bad.ts', '../workers/main.ts', /emulates AWS/],
   ['toolchain/bad.ts', '../sandbox/processes.ts', /imports domain\/ only/],
   ['toolchain/bad.ts', '../clients/cli/program.ts', /imports domain\/ only/],
   ...['domain', 'machine', 'agents', 'activities', 'workflows', 'connections'].map(
@@ -106,21 +106,23 @@ const ALLOWED: ReadonlyArray<readonly [file: string, text: string]> = [
   ),
 ];
 
-/** Every case is a file of its own, so that all of them are linted at once. */
-const own = (file: string, at: number): string => file.replace(/\.ts$/, `-${at}.ts`);
+/** Gives each case a unique file name, so that one lint run covers all cases. */
+const caseFile = (file: string, at: number): string => file.replace(/[^/]+$/, `${at}-$&`);
 let findings: Finding[];
 before(() => {
   findings = lint(
     Object.fromEntries([
-      ...VIOLATIONS.map(([file, from], at) => [own(file, at), importOf(from)]),
-      ...ALLOWED.map(([file, text], at) => [own(file, at), text]),
+      ...VIOLATIONS.map(([file, from], at) => [caseFile(file, at), importOf(from)]),
+      ...ALLOWED.map(([file, text], at) => [caseFile(file, at), text]),
     ]),
   );
 });
 
 for (const [at, [file, from, reason]] of VIOLATIONS.entries()) {
   test(`${dirname(file)} may not import ${from}, and lint says why`, () => {
-    const found = findings.filter((finding) => finding.file === own(file, at) && finding.code === IMPORTS);
+    const found = findings.filter(
+      (finding) => finding.file === caseFile(file, at) && finding.code === IMPORTS,
+    );
     assert.equal(found.length, 1, JSON.stringify(found));
     assert.match(found[0]?.help ?? '', reason);
   });
@@ -128,12 +130,14 @@ for (const [at, [file, from, reason]] of VIOLATIONS.entries()) {
 
 for (const [at, [file, text]] of ALLOWED.entries()) {
   test(`${dirname(file)} may import ${text.match(/'(.*)'/)?.[1]}`, () => {
-    const found = findings.filter((finding) => finding.file === own(file, at) && finding.code === IMPORTS);
+    const found = findings.filter(
+      (finding) => finding.file === caseFile(file, at) && finding.code === IMPORTS,
+    );
     assert.deepEqual(found, []);
   });
 }
 
-test('a circular import is reported, also one of types', () => {
+test('import cycles are reported, including type-only cycles', () => {
   const found = lint({
     'domain/one.ts': "import { two } from './two.ts';\nexport const one = (): number => two();",
     'domain/two.ts': "import { one } from './one.ts';\nexport const two = (): number => one();",
@@ -144,7 +148,7 @@ test('a circular import is reported, also one of types', () => {
   assert.deepEqual(circular.toSorted(), ['domain/egg.ts', 'domain/hen.ts', 'domain/one.ts', 'domain/two.ts']);
 });
 
-test('pure code asks nothing of the process that runs it', () => {
+test('pure code may not use the process global', () => {
   const found = lint({ 'domain/bad.ts': "export const home = (): unknown => process.env['HOME'];" });
   assert.deepEqual(
     found.map(({ code }) => code),
@@ -152,7 +156,7 @@ test('pure code asks nothing of the process that runs it', () => {
   );
 });
 
-test('a promise that nobody waits for is reported', () => {
+test('a floating promise is reported', () => {
   const found = lint({ 'activities/bad.ts': 'const later = async (): Promise<void> => {};\nlater();' });
   assert.deepEqual(
     found.map(({ code }) => code),
@@ -160,7 +164,7 @@ test('a promise that nobody waits for is reported', () => {
   );
 });
 
-test('type-aware rules apply to tests, with the types of Node', () => {
+test("type-aware rules apply to tests, using Node's types", () => {
   const found = lint({
     'test/bad.test.ts': [
       "import { readFile } from 'node:fs/promises';",
