@@ -1,19 +1,26 @@
-/** The project's own imports, read from its code: what the picture of its rooms is drawn from. */
+/** Reads the import graph of the product's source, for the architecture diagram and the tests against cycles. */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path/posix';
 
 const ROOT = join(import.meta.dirname, '../..');
-/** Folders of code that ships, each a room. */
-export const ROOMS = [
-  ...(['clients', 'workers', 'workflows', 'activities', 'connections'] as const),
-  ...(['machine', 'agents', 'sandbox', 'toolchain', 'domain'] as const),
-] as const;
-export type Room = (typeof ROOMS)[number];
+
+export const TOP_LEVEL_FOLDERS: readonly string[] = [
+  'clients',
+  'workers',
+  'workflows',
+  'activities',
+  'connections',
+  'machine',
+  'agents',
+  'sandbox',
+  'toolchain',
+  'domain',
+];
 
 export interface Import {
   readonly from: string;
   readonly to: string;
-  /** True where nothing is loaded for it. */
+  /** True for `import type`, which loads no code. */
   readonly typeOnly: boolean;
 }
 
@@ -21,39 +28,50 @@ export type Edge = readonly [from: string, to: string];
 
 const IMPORT = /(?:^(?:import|export)( type)?[^;'"]*? from |\bimport\()\s*'(\.[^']+\.ts)'/gm;
 
-export const readFiles = (): readonly string[] =>
-  globSync(`{${ROOMS.join()}}/**/*.ts`, { cwd: ROOT }).toSorted();
-
-/** Every import of one file of the project by another, those that happen only when needed included. */
+/** Returns every import of one source file by another, including dynamic imports. */
 export const readImports = (): readonly Import[] =>
-  readFiles().flatMap((from) =>
-    [...readFileSync(join(ROOT, from), 'utf8').matchAll(IMPORT)].map(([, type, path = '']) => ({
-      from,
-      to: join(from, '..', path),
-      typeOnly: type !== undefined,
-    })),
-  );
+  globSync(`{${TOP_LEVEL_FOLDERS.join()}}/**/*.ts`, { cwd: ROOT })
+    .toSorted()
+    .flatMap((from) =>
+      [...readFileSync(join(ROOT, from), 'utf8').matchAll(IMPORT)].map(([, type, path = '']) => ({
+        from,
+        to: join(from, '..', path),
+        typeOnly: type !== undefined,
+      })),
+    );
 
-/** Names that import themselves by way of others, each with those it stands in a circle with. */
-export function circles(edges: readonly Edge[]): ReadonlyMap<string, readonly string[]> {
-  const next = Map.groupBy(edges, ([from]) => from);
-  const reached = new Map([...next.keys()].map((name) => [name, reach(name, next)]));
+export const topLevelFolder = (path: string): string => path.split('/')[0] ?? '';
+
+/** Returns the imports between the direct subfolders of a top-level folder. */
+export function subfolderImports(imports: readonly Import[], folder: string): readonly Edge[] {
+  const subfolder = (path: string): string | undefined =>
+    topLevelFolder(path) === folder ? path.split('/').slice(1, -1)[0] : undefined;
+  return imports.flatMap(({ from, to }): Edge[] => {
+    const [importer, imported] = [subfolder(from), subfolder(to)];
+    return importer && imported && importer !== imported ? [[importer, imported]] : [];
+  });
+}
+
+/** Maps each node that is part of a cycle to all nodes of that cycle. */
+export function findCycles(edges: readonly Edge[]): ReadonlyMap<string, readonly string[]> {
+  const outgoing = Map.groupBy(edges, ([from]) => from);
+  const reachable = new Map([...outgoing.keys()].map((name) => [name, reachableFrom(name, outgoing)]));
   return new Map(
-    [...reached].flatMap(([name, all]) =>
-      all.has(name) ? [[name, [...all].filter((other) => reached.get(other)?.has(name)).toSorted()]] : [],
+    [...reachable].flatMap(([name, all]) =>
+      all.has(name) ? [[name, [...all].filter((other) => reachable.get(other)?.has(name)).toSorted()]] : [],
     ),
   );
 }
 
-function reach(start: string, next: ReadonlyMap<string, readonly Edge[]>): ReadonlySet<string> {
-  const seen = new Set<string>();
-  const open = [start];
-  for (let at = open.pop(); at !== undefined; at = open.pop()) {
-    for (const [, to] of next.get(at) ?? []) {
-      if (seen.has(to)) continue;
-      seen.add(to);
-      open.push(to);
+function reachableFrom(start: string, outgoing: ReadonlyMap<string, readonly Edge[]>): ReadonlySet<string> {
+  const visited = new Set<string>();
+  const pending = [start];
+  for (let node = pending.pop(); node !== undefined; node = pending.pop()) {
+    for (const [, to] of outgoing.get(node) ?? []) {
+      if (visited.has(to)) continue;
+      visited.add(to);
+      pending.push(to);
     }
   }
-  return seen;
+  return visited;
 }

@@ -2,34 +2,33 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { drawArchitecture, PICTURE } from '../../docs/pictures/architecture.ts';
-import { circles, readImports, ROOMS } from '../../docs/pictures/imports.ts';
-import { folderImports } from '../../docs/pictures/rooms.ts';
+import { ARCHITECTURE_PAGE, renderDiagram } from '../../docs/pictures/architecture.ts';
+import { findCycles, readImports, subfolderImports, TOP_LEVEL_FOLDERS } from '../../docs/pictures/imports.ts';
 
 const root = join(import.meta.dirname, '../..');
+const page = readFileSync(ARCHITECTURE_PAGE, 'utf8');
+const imports = readImports();
 
-test('the picture of the rooms is current (else: node docs/pictures/architecture.ts)', () => {
-  // Not `equal`: it would print both pictures.
-  assert.ok(drawArchitecture() === readFileSync(PICTURE, 'utf8'));
+test('the architecture diagram is current (to update it: node docs/pictures/architecture.ts)', () => {
+  assert.equal(/```mermaid\n[^`]*```/.exec(page)?.[0], renderDiagram(imports));
 });
 
-test('no file imports itself by way of others, not even where that happens only when it is needed', () => {
-  const edges = readImports().map(({ from, to }) => [from, to] as const);
-  assert.deepEqual([...circles(edges)], []);
+test('files have no import cycles, including dynamic imports', () => {
+  assert.deepEqual([...findCycles(imports.map(({ from, to }) => [from, to]))], []);
 });
 
-test('of two folders of a room one imports the other, never both', () => {
-  for (const room of ROOMS) assert.deepEqual([...circles(folderImports(room))], [], room);
+test('the subfolders of a top-level folder have no import cycles', () => {
+  for (const folder of TOP_LEVEL_FOLDERS)
+    assert.deepEqual([...findCycles(subfolderImports(imports, folder))], [], folder);
 });
 
-test('every place that the page of the architecture names is there', () => {
-  const page = readFileSync(join(root, 'docs/architecture.md'), 'utf8');
-  const places = [...page.matchAll(/`([\w.-]+(?:\/[\w.-]*)+|\.oxlintrc\.json)`/g)].map(
+test('every path on the architecture page exists', () => {
+  const paths = [...page.matchAll(/`([\w.-]+(?:\/[\w.-]*)+|\.oxlintrc\.json)`/g)].map(
     ([, path = '']) => path,
   );
-  assert.ok(places.length > 20);
+  assert.ok(paths.length > 20);
   assert.deepEqual(
-    places.filter((path) => !existsSync(join(root, path))),
+    paths.filter((path) => !existsSync(join(root, path))),
     [],
   );
 });
