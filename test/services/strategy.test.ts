@@ -16,15 +16,15 @@ const PAGE = join(import.meta.dirname, '../../docs/operations/rolling-service-up
 /** During which activity a roll is in which phase. */
 const PHASES: Readonly<Record<string, string>> = {
   'service.grow': 'starts new instances',
-  'service.announced': 'announces them',
-  'service-withdrawal.create': 'withdraws old ones',
-  'service.drained': 'drains them',
-  'service-shrink.create': 'stops them',
-  'service.steady': 'watches the new ones',
-  'service.settle': 'forgets the old ones',
-  'service-generation.delete': 'takes back what it did',
+  'service.announced': 'registers new instances',
+  'service-withdrawal.create': 'deregisters old instances',
+  'service.drained': 'drains old instances',
+  'service-shrink.create': 'stops old instances',
+  'service.steady': 'waits for the soak time',
+  'service.settle': 'deletes the old generation',
+  'service-generation.delete': 'rolls back',
 };
-const CANARY = 'lets a canary serve';
+const CANARY = 'pauses at the canary';
 
 type Operation = Pick<Run, 'handle'>;
 
