@@ -66,7 +66,7 @@ test('an operation whose plan must be approved changes nothing before, also wher
     const run = await frame.start('ToyHasty', hasty && { hasty });
     const failure = await failureOf(run);
     assert.equal(failure.type, 'Declined');
-    assert.match(failure.message, /^Cannot change anything: nobody has approved a plan yet/);
+    assert.match(failure.message, /^Cannot change anything: no plan has been approved yet/);
     assert.deepEqual(run.cloud.calls, ['record.write']);
   }
 });
