@@ -23,6 +23,8 @@ const REWORDINGS: readonly (readonly [pattern: RegExp, replacement: string])[] =
   [/^making an image of the stopped builder$/, 'creating an AMI from the stopped builder'],
   [/^opening the way out$/, 'allowing outbound traffic'],
   // Reasons of the zone watch
+  [/^its machines cannot be looked at: /, "cannot check the zone's machines: "],
+  [/^nobody in the zone answers: /, "the zone's Temporal worker is not responding: "],
   [/^("zonewright node replace") gives (\S+) another machine$/, '$2 has no instance; run $1'],
   [
     /^a machine that runs is replaced by the word of two witnesses$/,
