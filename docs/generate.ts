@@ -1,0 +1,14 @@
+/** Regenerates every generated page and the JSON Schemas. Run it with `npm run docs`. */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+
+const GENERATORS = [
+  'schema/generate.ts',
+  'docs/operations/generate.ts',
+  'docs/pictures/architecture.ts',
+  'docs/reference/generate-cli.ts',
+  'docs/reference/generate-files.ts',
+];
+
+for (const generator of GENERATORS)
+  execFileSync(process.execPath, [join(import.meta.dirname, '..', generator)], { stdio: 'inherit' });
