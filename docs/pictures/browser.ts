@@ -1,4 +1,4 @@
-/** Chromium without a window, for pictures of pages and for tests of them. */
+/** Headless Chromium, for screenshots and for tests of web pages. */
 import { join } from 'node:path';
 import { chromium, type Browser, type Page } from 'playwright-core';
 import { obtain } from '../../toolchain/index.ts';
@@ -6,11 +6,11 @@ import { obtain } from '../../toolchain/index.ts';
 export const openBrowser = async (): Promise<Browser> =>
   chromium.launch({
     executablePath: await obtain('chromium'),
-    // The sandbox runs as root, where Chromium's own sandbox does not.
+    // Chromium's own sandbox does not work as root.
     args: ['--no-sandbox', '--disable-gpu', '--force-color-profile=srgb'],
   });
 
-/** Keeps what a test sees for the documentation, where it is run with `ZONEWRIGHT_PICTURES=1`: the upper pixels. */
+/** If `ZONEWRIGHT_PICTURES=1` is set, saves the top `height` pixels of the page as a picture for the docs. */
 export async function keepPicture(page: Page, name: string, height: number): Promise<void> {
   if (process.env['ZONEWRIGHT_PICTURES'] !== '1') return;
   const { width = 0 } = page.viewportSize() ?? {};

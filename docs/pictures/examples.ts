@@ -1,6 +1,6 @@
 /**
- * Draws `zone.svg` and `timeline.svg` by the code that draws them for people: `node docs/pictures/examples.ts`.
- * The operation is one that was recorded for the tests. A test says when a picture is out of date.
+ * Draws `zone.svg` and `timeline.svg` with the CLI's own drawing code: `node docs/pictures/examples.ts`.
+ * The timeline shows a recorded history from the replay tests. A test fails if a picture is out of date.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import { activeZone } from '../../test/domain/zone-fixtures.ts';
 import { recordedHistories } from '../../test/replay/histories.ts';
 
 const RECORDED = 'NodeJoin-aborted';
-const CARRIED: Readonly<Record<string, readonly string[]>> = {
+const INSTANCES_BY_NODE: Readonly<Record<string, readonly string[]>> = {
   'worker-0': ['web@6', 'web@9', 'shop@1'],
   'worker-1': ['web@7', 'shop@2'],
   'worker-2': ['web@8', 'web@10', 'shop@3'],
@@ -25,7 +25,7 @@ function exampleZone(): string {
   const types: Readonly<Record<string, string>> = { border: 't3.small', director: 't3.medium' };
   const machines = unseenMachines(machinesOf(manifest)).map((one, at): MachineView => {
     const instanceId = `i-0${(at + 11).toString(16).repeat(16)}`;
-    const instances = (CARRIED[one.machine] ?? []).map((instance) => ({
+    const instances = (INSTANCES_BY_NODE[one.machine] ?? []).map((instance) => ({
       service: instance.split('@')[0] ?? '',
       instance,
       ready: true,
@@ -66,18 +66,18 @@ function exampleTimeline(): string {
   return drawTimeline({ operation, steps: record.steps, record }, Date.parse(operation.endedAt ?? ''));
 }
 
-/** What a recorded operation has written of itself in the end. */
+/** Returns the last operation record that a recorded history wrote. */
 function recordOf(name: string): OperationRecord {
   const events = recordedHistories().find((one) => one.name === name)?.history.events ?? [];
-  const written = events.flatMap(({ activityTaskScheduledEventAttributes: asked }) =>
-    asked?.activityType?.name === 'record.write' ? (asked.input?.payloads ?? []) : [],
+  const written = events.flatMap(({ activityTaskScheduledEventAttributes: scheduled }) =>
+    scheduled?.activityType?.name === 'record.write' ? (scheduled.input?.payloads ?? []) : [],
   );
   const text = new TextDecoder().decode(written.at(-1)?.data ?? undefined);
   const { content } = JSON.parse(text) as { readonly content: OperationRecord };
   return content;
 }
 
-/** Each with the file that it is in. */
+/** The SVG text of each picture, by file path. */
 export const examples = (): ReadonlyMap<string, string> =>
   new Map([
     [join(import.meta.dirname, 'zone.svg'), exampleZone()],

@@ -1,9 +1,10 @@
 /**
- * Takes the pictures of `docs/look-at-it.md`: pages of the Temporal UI of a running sandbox, in headless Chromium.
+ * Takes the screenshots for `docs/stuck-operations.md` from the Temporal UI of a running sandbox, in headless Chromium.
+ * They show the blocked roll from step 7 of `docs/tutorial.md`.
  *
- *     node docs/pictures/take.ts list [query]                 > workflows, filtered
- *     node docs/pictures/take.ts history <operation> [file] [pixels]  > the event history of an operation
- *     node docs/pictures/take.ts details <operation> [file]   > what an operation says of itself
+ *     node docs/pictures/take.ts list [query] [file]                  # a filtered list of workflows
+ *     node docs/pictures/take.ts history <operation> [file] [pixels]  # an operation's event history, scrolled down
+ *     node docs/pictures/take.ts details <operation> [file]           # an operation's User Metadata tab
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +21,7 @@ const state = readState();
 if (state === undefined) throw new Error('Cannot take pictures: expected the sandbox to be up');
 const base = `${state.temporalUi}/namespaces/${state.namespace}/workflows`;
 
-/** The UI's address of the latest run of an operation. */
+/** The Temporal UI URL of an operation's latest run. */
 async function runUrl(id: string): Promise<string> {
   const client = await connectTemporal(loadContext('sandbox'));
   try {
@@ -34,61 +35,61 @@ async function runUrl(id: string): Promise<string> {
 interface Picture {
   readonly url: string;
   readonly file: string;
-  /** Shown once the page has what it is about. */
-  readonly shows: string;
-  /** Pixels to scroll down a history. */
-  readonly further: number;
+  /** Selector of an element that appears once the page has loaded. */
+  readonly readySelector: string;
+  /** How far to scroll down an event history, in pixels. */
+  readonly scrollPixels: number;
 }
 
-async function pictureOf([what = '', about = '', file, down = '0']: readonly string[]): Promise<Picture> {
-  const further = Number(down);
-  switch (what) {
+async function pictureOf([kind = '', subject = '', file, pixels = '0']: readonly string[]): Promise<Picture> {
+  const scrollPixels = Number(pixels);
+  switch (kind) {
     case 'list': {
-      const query = about || "ZonewrightState IN ('running', 'waiting', 'blocked', 'undoing')";
+      const query = subject || "ZonewrightState IN ('running', 'waiting', 'blocked', 'undoing')";
       return {
         url: `${base}?query=${encodeURIComponent(query)}`,
         file: file ?? 'list',
-        shows: 'table tbody tr',
-        further,
+        readySelector: 'table tbody tr',
+        scrollPixels,
       };
     }
     case 'history':
       return {
-        url: `${await runUrl(about)}/history?sort=ascending`,
-        file: file ?? about,
-        shows: '[data-testid="event-summary-row"], .event-history-row, table tbody tr',
-        further,
+        url: `${await runUrl(subject)}/history?sort=ascending`,
+        file: file ?? subject,
+        readySelector: '[data-testid="event-summary-row"], .event-history-row, table tbody tr',
+        scrollPixels,
       };
     case 'details':
       return {
-        url: `${await runUrl(about)}/user-metadata`,
-        file: file ?? `${about}-details`,
-        shows: 'main',
-        further,
+        url: `${await runUrl(subject)}/user-metadata`,
+        file: file ?? `${subject}-details`,
+        readySelector: 'main',
+        scrollPixels,
       };
     default:
-      throw new Error(`Cannot take "${what}": expected list, history or details`);
+      throw new Error(`Cannot take "${kind}": expected list, history or details`);
   }
 }
 
-/** The history lies below the input, which may be long, in a frame of its own that shows its beginning only. */
-async function uncoverHistory(page: Page, further: number): Promise<void> {
+/** Expands the event history and scrolls to it. It is minimized by default, and below the workflow's input. */
+async function revealHistory(page: Page, scrollPixels: number): Promise<void> {
   const title = page.getByRole('heading', { name: 'Event History' });
   if ((await title.count()) === 0) return;
   const minimized = page.getByRole('button', { name: 'Minimized' });
   if ((await minimized.count()) > 0) await minimized.first().click();
   await title.first().evaluate((heading) => heading.scrollIntoView());
-  // Out from below the bar at the top of the page.
+  // Scroll back by the height of the page header, which would cover the heading.
   await page.mouse.move(SIZE.width / 2, SIZE.height / 2);
-  await page.mouse.wheel(0, -60 + further);
+  await page.mouse.wheel(0, -60 + scrollPixels);
   await page.waitForTimeout(700);
 }
 
-async function take(page: Page, { url, file, shows, further }: Picture): Promise<void> {
+async function take(page: Page, { url, file, readySelector, scrollPixels }: Picture): Promise<void> {
   await page.goto(url, { waitUntil: 'domcontentloaded' });
-  await page.locator(shows).first().waitFor({ timeout: 30_000 });
+  await page.locator(readySelector).first().waitFor({ timeout: 30_000 });
   await page.waitForTimeout(Number(process.env['SETTLE_MS'] ?? 2_500));
-  await uncoverHistory(page, further);
+  await revealHistory(page, scrollPixels);
   const path = join(import.meta.dirname, `${file}.png`);
   await page.screenshot({ path });
   const kilobytes = Math.round(statSync(path).size / 1024);

@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parse, parseDocument } from 'yaml';
 import { adminArn } from '../../sandbox/aws/iam/identity.ts';
@@ -18,11 +18,10 @@ import { SERVERS } from '../../sandbox/services.ts';
 import { SANDBOX_ENVIRONMENT } from '../../sandbox/settings.ts';
 import { up } from '../../sandbox/up.ts';
 import { zoneProxyFiles } from '../../sandbox/zone-proxy-identity.ts';
-import { obtain } from '../../toolchain/index.ts';
 import '../aws-environment.ts';
+import { installCommands, readGuide } from './guide.ts';
 import { until } from './until.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
 const SANDBOX_HOME = '/var/lib/zonewright/aws-guide';
 const DOMAIN = 'prod.zonewright.test';
 const ASKS = /^zonewright (aws setup|zone create|service apply)/;
@@ -45,13 +44,9 @@ const state = await up({
   environment: async () => undefined,
 });
 
-mkdirSync(join(folder, 'bin'));
-const launcher = `#!/bin/sh\nexec '${process.execPath}' '${join(ROOT, 'clients/cli/main.ts')}' "$@"\n`;
-writeFileSync(join(folder, 'bin/zonewright'), launcher, { mode: 0o755 });
-symlinkSync(await obtain('kubectl'), join(folder, 'bin/kubectl'));
 const env = {
   ...process.env,
-  PATH: join(folder, 'bin') + delimiter + process.env['PATH'],
+  PATH: await installCommands(folder),
   ZONEWRIGHT_HOME: join(folder, 'config'),
   ZONEWRIGHT_CONTEXT: undefined,
   ZONEWRIGHT_SANDBOX_HOME: join(folder, 'no-sandbox'),
@@ -63,12 +58,12 @@ const env = {
   ZONEWRIGHT_POLL_MS: '500',
 };
 
-const page = readFileSync(join(ROOT, 'docs/aws.md'), 'utf8')
-  .replaceAll('eu-central-1', state.region)
-  .replaceAll('prod.example.com', DOMAIN)
-  .replaceAll('temporal.example.com:7233', `${state.temporalAddress} --namespace ${state.namespace}`)
-  .replaceAll('zones.example.com:7234', `${TEMPORAL_SERVICE_ADDRESS}:7233`);
-const commands = Array.from(page.matchAll(/^\$ (.+)$/gm), ([, command = '']) => command);
+const commands = readGuide('aws.md', {
+  'eu-central-1': state.region,
+  'prod.example.com': DOMAIN,
+  'temporal.example.com:7233': `${state.temporalAddress} --namespace ${state.namespace}`,
+  'zones.example.com:7234': `${TEMPORAL_SERVICE_ADDRESS}:7233`,
+});
 
 function shell(command: string): Promise<string> {
   return new Promise((resolve, reject) => {
@@ -144,7 +139,7 @@ async function follow(command: string): Promise<string> {
 
 test('the commands of docs/aws.md lead from an empty account to a service that answers', async (t) => {
   const printed = new Map<string, string>();
-  for (const command of commands) {
+  for (const { command } of commands) {
     t.diagnostic(command);
     printed.set(command, await follow(command));
   }

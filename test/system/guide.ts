@@ -1,0 +1,36 @@
+/** Shared by the tests that run the commands of a page in `docs/`. */
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { obtain } from '../../toolchain/index.ts';
+
+const ROOT = join(import.meta.dirname, '../..');
+
+export interface GuideCommand {
+  readonly command: string;
+  /** The output lines that the page shows below the command. */
+  readonly shown: readonly string[];
+}
+
+/**
+ * Returns the `$` lines of a page, in order.
+ *
+ * @param replacements example values on the page, and the values to use instead
+ */
+export function readGuide(page: string, replacements: Readonly<Record<string, string>> = {}): GuideCommand[] {
+  let text = readFileSync(join(ROOT, 'docs', page), 'utf8');
+  for (const [example, value] of Object.entries(replacements)) text = text.replaceAll(example, value);
+  return Array.from(text.matchAll(/^\$ (.+)\n((?:(?!\$ |```).*\n)*)/gm), ([, command = '', output = '']) => ({
+    command,
+    shown: output.split('\n').filter((line) => line !== ''),
+  }));
+}
+
+/** Puts `zonewright` and `kubectl` into `folder/bin`, and returns a PATH that starts with that folder. */
+export async function installCommands(folder: string): Promise<string> {
+  const bin = join(folder, 'bin');
+  mkdirSync(bin);
+  const launcher = `#!/bin/sh\nexec '${process.execPath}' '${join(ROOT, 'clients/cli/main.ts')}' "$@"\n`;
+  writeFileSync(join(bin, 'zonewright'), launcher, { mode: 0o755 });
+  symlinkSync(await obtain('kubectl'), join(bin, 'kubectl'));
+  return bin + delimiter + process.env['PATH'];
+}
