@@ -1,5 +1,5 @@
-# To be added to a zone's file: network policies, metrics, load balancers and volumes for pods, and a dashboard.
-# Each chart is the folder of that name in `charts/` of its project, copied beside the zone's file.
+# Add-ons to paste into a zone file: network policies, metrics, load balancers, EBS volumes and a dashboard.
+# Copy each chart from the `charts/` folder of its project into `charts/` next to the zone file.
 resources:
   - name: policies # https://github.com/kubernetes-sigs/kube-network-policies, v0.8.0
     chart: charts/kube-network-policies
@@ -16,8 +16,8 @@ resources:
     role: cloud-controller
     values:
       image: { tag: v1.36.2 }
-      nodeSelector: null # directors carry no pods
-      # Nodes and routes are zonewright's.
+      nodeSelector: null # directors run no pods
+      # zonewright manages nodes and routes, so run only the load balancer controller.
       args: [--cloud-provider=aws, --controllers=service-lb-controller]
   - name: ebs-csi # https://github.com/kubernetes-sigs/aws-ebs-csi-driver, v1.63.0
     chart: charts/aws-ebs-csi-driver
@@ -25,8 +25,8 @@ resources:
     role: ebs-csi
     values:
       controller:
-        k8sTagClusterId: zone03.dev.zonewright.test # the zone's domain: its role opens only what bears that tag
-        replicaCount: 1 # at most one on each worker
-  - name: dashboard # copied from beside this file
+        k8sTagClusterId: zone03.dev.zonewright.test # the zone's domain; the role can use only volumes with this tag
+        replicaCount: 1 # at most one per worker node
+  - name: dashboard # copy resources/dashboard.yaml from this folder
     path: resources/dashboard.yaml
     namespace: dashboard

@@ -1,4 +1,4 @@
-# A list of certificates as Promenade has it. Try it: zonewright pki convert examples/pki-catalog.yaml
+# A certificate catalog in Promenade's format. Try it: zonewright pki convert examples/pki-catalog.yaml
 schema: promenade/PKICatalog/v1
 metadata: { schema: metadata/Document/v1, name: shop }
 data:

@@ -1,9 +1,9 @@
 # yaml-language-server: $schema=../schema/services.schema.json
-# A service of five instances. Each answers with its version and name after 100 ms, and dies at once when told to end:
-# whatever is sent to it then is lost, so that a roll which is not careful shows.
+# A service with five replicas. Each responds with its version and host name after 100 ms. It exits at once on SIGTERM,
+# so a roll that stops it too early loses requests.
 web:
   num_instances: 5
-  # One may be evicted at a time, so that nodes can be drained.
+  # Lets a node drain evict one instance at a time.
   min_available: 4
   public_endpoints:
     - name: web
@@ -16,7 +16,7 @@ web:
     - name: web
       image: zonewright.dev/busybox:1
       port: 8080
-      # The machine's own Node: there is no registry to take an image with one from.
+      # Mounts the machine's Node.js, because the sandbox has no container registry.
       volumes:
         /usr/local/bin/node: /usr/local/bin/node
         /usr/lib: /lib

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../schema/slack-policy.schema.json
-# Who may do what from Slack (docs/slack.md). Copy it and put in your own ids: nobody bears these.
+# Permissions of Slack users and groups (docs/slack.md). Copy this file and replace the placeholder ids.
 channel: C000EXAMPLE
 rules:
   - groups: [S000PLATFORM]

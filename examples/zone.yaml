@@ -1,71 +1,71 @@
 # yaml-language-server: $schema=../schema/zone.schema.json
-# A zone: one Kubernetes cluster with its own network, names, authorities and machines.
-# Try it: zonewright zone plan examples/zone.yaml. What else it may say: docs/zone-file.md
+# A zone is one Kubernetes cluster with its own VPC, DNS names, certificate authorities and machines.
+# Try it: zonewright zone plan examples/zone.yaml. All keys: docs/reference/zone-file.md
 
 environment:
   name: dev
-  domain: dev.zonewright.test # zones are its subdomains: zone03.dev.zonewright.test
-  index: 0 # 0–127: decides the environment's /19 of 172.16.0.0/12
+  domain: dev.zonewright.test # each zone gets a subdomain, such as zone03.dev.zonewright.test
+  index: 0 # 0–127: selects the environment's /19 in 172.16.0.0/12
 
-zone: 3 # 0–15: decides the zone's name and its /23 of the environment's range
+zone: 3 # 0–15: selects the zone's name and its /23 in the environment's range
 
 region: us-east-1
 availabilityZones: [us-east-1a, us-east-1b, us-east-1c]
 
 image:
-  recipe: images/zone # baked when no verified image of this content exists; or: id, digest
+  recipe: images/zone # baked unless a verified image of this recipe exists; alternatives: id, digest
 
 kubernetes:
   version: 1.34.3 # 1.33 to 1.36; the sandbox can get this one prebuilt
-  podCidr: 10.64.0.0/16 # a /24 for each worker
+  podCidr: 10.64.0.0/16 # each worker node gets a /24
   serviceCidr: 10.96.0.0/16
 
 network:
   nat: single # or: per-availability-zone
-  # acl: { ingress: [{ action: deny, cidr: 192.0.2.0/24 }] } # of the public subnets; what no entry matches may pass
+  # acl: { ingress: [{ action: deny, cidr: 192.0.2.0/24 }] } # for the public subnets; unmatched traffic is allowed
 
 border:
   instanceType: t3.small
-  # count: 2 # each with an address of its own
-  # loadBalancer: true # passes a dead one by within seconds
+  # count: 2 # each border gets its own public IP address
+  # loadBalancer: true # stops sending traffic to a failed border within seconds
   publicPorts: [80, 443]
-  # Who may connect by SSH, which "zone tunnel" and "service logs" need. This range is the sandbox's host and is not
-  # routed on the internet: on AWS, replace it with the addresses that you connect from.
+  # Source ranges allowed to connect by SSH, which "zone tunnel" and "service logs" need. This range belongs to the
+  # sandbox and is not routed on the internet. On AWS, replace it with the addresses that you connect from.
   sshFrom: [198.18.0.0/15]
 
 director:
   instanceType: t3.medium
-  # count: 3 # one in each availability zone: the loss of one is no more than that
-  # etcdVolume: { sizeGib: 20, type: io2, iops: 3000 } # for etcd alone; outlives the machine: docs/operations/node-replace.md
+  # count: 3 # one per availability zone, so the zone survives the loss of one
+  # etcdVolume: { sizeGib: 20, type: io2, iops: 3000 } # a dedicated etcd volume that outlives the machine
 
 workers:
   - instanceType: t3.medium
     count: 2
     labels:
       example.com/pool: general
-  # - { instanceType: r6i.large, count: 1, pods: false } # named and watched, and given no pods
+  # - { instanceType: r6i.large, count: 1, pods: false } # gets a DNS name and is monitored, but runs no pods
 
 # api: { by: load-balancer, from: [192.0.2.0/24] } # kubectl without a tunnel
-# tags: { team: platform } # on all that can bear them
+# tags: { team: platform } # added to every AWS resource that supports tags
 
-# selfReplace: {} # machines that are off or silent are replaced without asking: docs/watch.md
+# selfReplace: {} # automatically replace stopped or unresponsive machines: docs/zones.md
 
-# https: # public names by HTTPS, with certificates from Let's Encrypt: docs/https.md
+# https: # serve public names over HTTPS with Let's Encrypt certificates: docs/https.md
 #   contact: ops@example.com
-#   challenge: dns # one certificate for all names
-# signIn: # for services that only people reach whom an OpenID provider knows: docs/https.md
+#   challenge: dns # one wildcard certificate
+# signIn: # the OpenID provider for services that require sign-in: docs/https.md
 #   issuer: https://id.example.com
 #   clientId: zone03
 #   emailDomains: [example.com]
 
-# router: every-node # on workers, too, for what runs there: docs/services.md#a-router-on-every-node
+# router: every-node # also run a router on each worker node: docs/discovery.md#a-router-on-every-node
 
 dns:
   ttlSeconds: 60
-  # privateZone: true # the resolver of the VPC knows the names of machines, too
+  # privateZone: true # also publish machine names in a Route 53 private hosted zone
 
-# resources: # manifests of what runs from the start: docs/operations/create-zone.md
+# resources: # Kubernetes manifests and Helm charts to install when the zone is created: docs/zones.md
 #   - { name: web, path: resources/team-web.yaml }
 
 # monitoring: true # Prometheus and Alertmanager on the border: docs/monitoring.md
-# alerts: [{ webhook: 'https://alerts.example.com/' }] # who is told of its alerts
+# alerts: [{ webhook: 'https://alerts.example.com/' }] # receivers of the zone's alerts

@@ -2,8 +2,8 @@
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 tests:
-  # Time begins at 0: both zones had their last proven backup then; zone04 has a new one after 20 hours.
-  - name: a backup that grows old, and one that does not
+  # Both zones have a proven backup at time 0. Only zone04 gets another, after 20 hours.
+  - name: only the zone with an outdated backup alerts
     interval: 1h
     input_series:
       - series: zonewright_backup_proven_timestamp_seconds{zone="zone03"}
@@ -17,7 +17,7 @@ tests:
         exp_alerts:
           - exp_labels: { zone: zone03, severity: page }
             exp_annotations:
-              summary: What was written in zone03 in the last 1d 3h 0m 0s would be lost with it
+              summary: The newest proven backup of zone03 is 1d 3h 0m 0s old
               do: zonewright etcd backups zone03; zonewright etcd backup zone03
 
   # The machine's warning begins after 1 hour and its last week after 3 hours. The proxy's certificate is short-lived but on time.
@@ -60,7 +60,7 @@ tests:
               summary: Some certificates of zone04 cannot be read, so their expiry is unknown
               do: zonewright zone show zone04
 
-  - name: an operation that asks is not called stuck; one that waits too long is
+  - name: a long wait counts as stuck, but an open question does not
     interval: 1m
     input_series:
       - series: zonewright_operations{type="NodeJoin",zone="zone03",state="blocked"}
@@ -75,7 +75,7 @@ tests:
         exp_alerts:
           - exp_labels: { type: NodeRemove, zone: zone04, state: blocked, severity: ticket }
             exp_annotations:
-              summary: NodeRemove zone04 waits for longer than it should
+              summary: NodeRemove zone04 has been waiting longer than expected
               do: zonewright op list --state blocked; zonewright op explain ID
       - { alertname: OperationStuck, eval_time: 40m }
       - { alertname: QuestionOpen, eval_time: 59m }
@@ -84,10 +84,10 @@ tests:
         exp_alerts:
           - exp_labels: { type: NodeJoin, zone: zone03, severity: ticket }
             exp_annotations:
-              summary: NodeJoin zone03 has been asking a person for 1h 1m 0s
+              summary: NodeJoin zone03 has been waiting for a decision for 1h 1m 0s
               do: zonewright op list --state blocked; zonewright op explain ID
 
-  - name: workers that are killed, and come back
+  - name: a task queue loses its workers and recovers; an operation fails
     interval: 1m
     input_series:
       - series: zonewright_task_queue_polled{queue="zonewright-aws"}
@@ -101,7 +101,7 @@ tests:
         exp_alerts:
           - exp_labels: { queue: zonewright-aws, severity: page }
             exp_annotations:
-              summary: 'No worker takes up what comes to "zonewright-aws" '
+              summary: 'No Temporal worker is polling task queue "zonewright-aws" '
               do: zonewright workers versions
       - { alertname: QueueWithoutWorker, eval_time: 20m }
       - { alertname: OperationFailed, eval_time: 5m }
@@ -110,10 +110,10 @@ tests:
         exp_alerts:
           - exp_labels: { type: EtcdBackupRestore, outcome: failed, severity: ticket }
             exp_annotations:
-              summary: 'EtcdBackupRestore has ended within the last hour: failed'
+              summary: 'EtcdBackupRestore did not succeed within the last hour: failed'
               do: zonewright op list --all --type EtcdBackupRestore
 
-  - name: requests that AWS refuses, code that fails, and nobody who says anything
+  - name: AWS throttling, failing workflow tasks and missing metrics
     interval: 1m
     input_series:
       - series: zonewright_aws_requests_total{service="EC2",action="RunInstances",outcome="ok"}
@@ -130,20 +130,20 @@ tests:
         exp_alerts:
           - exp_labels: { service: EC2, action: RunInstances, severity: ticket }
             exp_annotations:
-              summary: AWS refuses EC2 RunInstances since there are too many
-              do: see who else asks it in this account, or have the rate raised
+              summary: AWS is throttling EC2 RunInstances requests
+              do: find other callers of this API in the account, or request a higher rate limit
       - alertname: OperationBroken
         eval_time: 20m
         exp_alerts:
           - exp_labels: { workflow_type: NodeJoin, severity: page }
             exp_annotations:
-              summary: The code of NodeJoin fails again and again
-              do: look for WorkflowTaskFailed in its history
+              summary: Workflow tasks of NodeJoin are failing repeatedly
+              do: check the workflow history for WorkflowTaskFailed events
       - { alertname: ZonewrightUnseen, eval_time: 5m }
       - alertname: ZonewrightUnseen
         eval_time: 11m
         exp_alerts:
           - exp_labels: { severity: page }
             exp_annotations:
-              summary: 'Nobody knows how zones are:  cannot be read'
-              do: zonewright doctor; the log of "zonewright metrics serve" says why
+              summary: 'Zone metrics are missing: collector  is not reporting'
+              do: zonewright doctor; check the log of "zonewright metrics serve"

@@ -1,4 +1,4 @@
-# What zonewright promises, as alerts. Severity "page": somebody has to act now; "ticket": today.
+# Alert rules for zonewright. Severity "page" needs action now; "ticket" needs action today.
 groups:
   - name: zonewright
     rules:
@@ -6,7 +6,7 @@ groups:
         expr: time() - zonewright_backup_proven_timestamp_seconds > 26 * 3600
         labels: { severity: page }
         annotations:
-          summary: 'What was written in {{ $labels.zone }} in the last {{ $value | humanizeDuration }} would be lost with it'
+          summary: 'The newest proven backup of {{ $labels.zone }} is {{ $value | humanizeDuration }} old'
           do: 'zonewright etcd backups {{ $labels.zone }}; zonewright etcd backup {{ $labels.zone }}'
 
       # Renewal has failed, or the certificate is one that is not renewed automatically.
@@ -40,7 +40,7 @@ groups:
         expr: time() - zonewright_operation_question_timestamp_seconds > 3600
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.type }} {{ $labels.zone }} has been asking a person for {{ $value | humanizeDuration }}'
+          summary: '{{ $labels.type }} {{ $labels.zone }} has been waiting for a decision for {{ $value | humanizeDuration }}'
           do: 'zonewright op list --state blocked; zonewright op explain ID'
 
       - alert: OperationStuck
@@ -50,32 +50,32 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.type }} {{ $labels.zone }} waits for longer than it should'
+          summary: '{{ $labels.type }} {{ $labels.zone }} has been waiting longer than expected'
           do: 'zonewright op list --state blocked; zonewright op explain ID'
 
       - alert: OperationFailed
         expr: sum by (type, outcome) (increase(zonewright_operations_ended_total{outcome=~"failed|timed out|terminated"}[1h])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.type }} has ended within the last hour: {{ $labels.outcome }}'
+          summary: '{{ $labels.type }} did not succeed within the last hour: {{ $labels.outcome }}'
           do: 'zonewright op list --all --type {{ $labels.type }}'
 
-      # Nothing that waits there goes on, and no abort is heard.
+      # Operations that need this task queue make no progress, and cannot process an abort.
       - alert: QueueWithoutWorker
         expr: zonewright_task_queue_polled == 0
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: 'No worker takes up what comes to "{{ $labels.queue }}" {{ $labels.version }}'
+          summary: 'No Temporal worker is polling task queue "{{ $labels.queue }}" {{ $labels.version }}'
           do: 'zonewright workers versions'
 
-      # A fault in the code of a workflow: it goes on once mended code is deployed.
+      # A bug in workflow code. The operation continues once a fix is deployed.
       - alert: OperationBroken
         expr: sum by (workflow_type) (increase(temporal_workflow_task_execution_failed[30m])) > 1
         labels: { severity: page }
         annotations:
-          summary: 'The code of {{ $labels.workflow_type }} fails again and again'
-          do: 'look for WorkflowTaskFailed in its history'
+          summary: 'Workflow tasks of {{ $labels.workflow_type }} are failing repeatedly'
+          do: 'check the workflow history for WorkflowTaskFailed events'
 
       - alert: AwsThrottles
         expr: >-
@@ -84,14 +84,14 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: 'AWS refuses {{ $labels.service }} {{ $labels.action }} since there are too many'
-          do: 'see who else asks it in this account, or have the rate raised'
+          summary: 'AWS is throttling {{ $labels.service }} {{ $labels.action }} requests'
+          do: 'find other callers of this API in the account, or request a higher rate limit'
 
-      # Without them none of the others would fire.
+      # The other alerts cannot fire while these metrics are missing.
       - alert: ZonewrightUnseen
         expr: zonewright_collector_success == 0 or absent(zonewright_collector_success)
         for: 10m
         labels: { severity: page }
         annotations:
-          summary: 'Nobody knows how zones are: {{ $labels.collector }} cannot be read'
-          do: 'zonewright doctor; the log of "zonewright metrics serve" says why'
+          summary: 'Zone metrics are missing: collector {{ $labels.collector }} is not reporting'
+          do: 'zonewright doctor; check the log of "zonewright metrics serve"'

@@ -1,11 +1,11 @@
-# What Prometheus needs to know; docs/monitoring.md says what there is to see.
+# Prometheus configuration for zonewright. docs/monitoring.md describes the metrics.
 rule_files: [alerts.yml]
 scrape_configs:
-  # "zonewright metrics serve": one of it for an environment, whatever the number of workers.
+  # "zonewright metrics serve": one process per environment.
   - job_name: zonewright
     static_configs:
       - targets: [127.0.0.1:9465]
-  # "node workers/main.ts --metrics ADDRESS:PORT": every worker process.
+  # "zonewright worker --metrics ADDRESS:PORT": one target per Temporal worker process.
   - job_name: zonewright-workers
     static_configs:
       - targets: [127.0.0.1:9464]

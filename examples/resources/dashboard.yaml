@@ -1,17 +1,17 @@
-# A view of the cluster for browsers, which changes nothing: https://codeberg.org/hjacobs/kube-web-view
-# How to open it: docs/operations/create-zone.md
+# A read-only web UI for the cluster: https://codeberg.org/hjacobs/kube-web-view
+# To open it: zonewright zone tunnel zone03 -- kubectl port-forward -n dashboard service/dashboard 8080:80
 apiVersion: v1
 kind: ServiceAccount
 metadata: { name: dashboard }
 ---
-# Kubernetes' own "view" leaves out Secrets.
+# The built-in "view" role excludes Secrets.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: { name: dashboard-view }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view }
 subjects: [{ kind: ServiceAccount, name: dashboard, namespace: dashboard }]
 ---
-# It also leaves out what is in no namespace.
+# The "view" role also excludes cluster-scoped resources.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: { name: dashboard }
@@ -23,7 +23,7 @@ metadata: { name: dashboard }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: dashboard }
 subjects: [{ kind: ServiceAccount, name: dashboard, namespace: dashboard }]
 ---
-# It asks nobody who they are. So no pod may reach it; a forwarded port does not come by the network.
+# The dashboard has no authentication, so deny all ingress. Network policies do not affect "kubectl port-forward".
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: { name: closed }

@@ -1,4 +1,4 @@
-# A namespace for a team: with its share of the zone, and closed to the others. What it becomes part of: docs/operations/create-zone.md
+# A namespace for one team, with a resource quota and no ingress from other namespaces. List it under "resources" in a zone file.
 apiVersion: v1
 kind: Namespace
 metadata: { name: web }
@@ -9,7 +9,7 @@ metadata: { name: share, namespace: web }
 spec:
   hard: { requests.cpu: '4', requests.memory: 8Gi }
 ---
-# What a container asks for that says nothing itself: without it the quota would refuse its pod.
+# Default requests. The quota refuses pods whose containers have none.
 apiVersion: v1
 kind: LimitRange
 metadata: { name: defaults, namespace: web }
@@ -18,7 +18,7 @@ spec:
     - type: Container
       defaultRequest: { cpu: 100m, memory: 128Mi }
 ---
-# Kept to by the network plugin or agent of the zone, where it has one that knows policies.
+# Enforced only if the zone runs a network policy controller, such as the one in ../add-ons.yaml.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: { name: only-own, namespace: web }

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/services.schema.json
-# Two services that know each other by certificates. `ledger` answers nobody without one of this zone, and says whom it
-# has seen; `clerk` answers everybody with what `ledger` has told it.
+# Mutual TLS between two services. `ledger` requires a client certificate from this zone, and responds with its common
+# name. `clerk` is public: it calls `ledger` and returns the response.
 ledger:
   num_instances: 1
   service_credentials:
@@ -11,7 +11,7 @@ ledger:
       name: ledger
       image: zonewright.dev/busybox:1
       port: 8443
-      # The machine's own Node: there is no registry to take an image with one from.
+      # Mounts the machine's Node.js, because the sandbox has no container registry.
       volumes:
         /usr/local/bin/node: /usr/local/bin/node
         /usr/lib: /lib

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/services.schema.json
-# Pages for people who are signed in, and for nobody else. The service has nothing to do with that: it is told who
-# reads. For zones with "https" and "signIn": docs/https.md
+# Pages for signed-in users only. The router handles sign-in and passes the user in a header.
+# Needs a zone with "https" and "signIn": docs/https.md
 handbook:
   num_instances: 1
   public_endpoints:

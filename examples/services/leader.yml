@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/services.schema.json
-# Three instances, of which one leads: who has the lock in the zone's etcd. Once it ends, the next one has it. The page
-# /leads.html is empty where an instance does not lead, and names its lock where it does.
+# Leader election among three instances. The leader holds a lock in the zone's discovery etcd; when it exits, the next
+# instance gets the lock. /leads.html shows the lock's key on the leader, and is empty on the others.
 watch:
   num_instances: 3
   service_credentials:
@@ -14,7 +14,7 @@ watch:
     - name: watch
       image: zonewright.dev/busybox:1
       port: 8080
-      # The machine's own client: there is no registry to take an image with one from.
+      # Mounts the machine's etcdctl, because the sandbox has no container registry.
       volumes:
         /usr/local/bin/etcdctl: /usr/local/bin/etcdctl
       args:

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/services.schema.json
-# Redis, by TCP: redis.<zone's domain>:6379. It keeps nothing, so that a roll begins with an empty one.
-# The port has to be among the publicPorts of the zone's border. The password:
+# Redis as a TCP service at redis.<domain>:6379. Persistence is off, so a roll discards its data.
+# Add the port to border.publicPorts in the zone file, and set the password first:
 #   echo "requirepass $(openssl rand -hex 32)" | zonewright secret set redis.conf
 redis:
   num_instances: 1

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/services.schema.json
-# A registry of the zone's own, for images that no public one has. Nodes find in it what services name as
-# "registry.zone.local/…". Reached by whoever is in the zone, and through:
+# A private container registry without authentication. Services refer to its images as "registry.zone.local/…".
+# Every machine and pod in the zone can reach it. To push from outside:
 #   zonewright zone tunnel zone03 --to worker-0:5000 --port 5000 -- docker push localhost:5000/shop:7
 registry:
   num_instances: 1
@@ -8,9 +8,9 @@ registry:
     - name: registry
       image: registry:2
       port: 5000
-      # The same port of every worker leads there, whichever it runs on.
+      # Every worker node forwards this port to the registry.
       host_port: 5000
-      # On the worker: what lies there outlives rolls and restarts, and goes with that machine.
+      # Stored on the worker node: images survive rolls and restarts, but are lost with the node.
       volumes:
         /srv/registry: /var/lib/registry:rw
   health:

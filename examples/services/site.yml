@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/services.schema.json
-# A site that is encrypted all the way: browsers know the router by the certificate of its public name, and the router
-# knows each instance by that of the zone. For zones with "https": docs/https.md
+# End-to-end TLS. Browsers verify the router's public certificate, and the router verifies each instance's certificate
+# from the zone's CA. Needs a zone with "https": docs/https.md
 site:
   num_instances: 2
   service_credentials:

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/services.schema.json
-# A service that is no container: the zone's image brings its unit, `hello@.service`.
+# A service without containers. It runs the systemd unit `hello@.service` from the zone's machine image.
 hello:
   num_instances: 2
   service_credentials:

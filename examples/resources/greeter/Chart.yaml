@@ -1,5 +1,5 @@
 apiVersion: v2
 name: greeter
-description: A page that greets, as a chart that a zone begins with.
+description: An example chart for "resources" in a zone file. It serves a greeting.
 version: 0.1.0
 kubeVersion: '>=1.33.0'

@@ -1,3 +1,3 @@
 image: zonewright.dev/busybox:1
-# Needed.
+# Required.
 greeting:
