@@ -26,7 +26,7 @@ export interface Entry {
   readonly figures: Readonly<Record<string, Figure>>;
 }
 
-/** Figures that no benchmark produces. Edit them in the file. */
+/** Figures from tests and one-off measurements. Edit them in the file. */
 export interface ManualEntry {
   readonly title: string;
   readonly method: string;

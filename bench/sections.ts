@@ -81,7 +81,7 @@ const BACKUP = list('', {
 export const SECTIONS: Readonly<Record<string, Section>> = {
   start: {
     method:
-      'The demo, `npm start -- --once`, with all tools cached. Times count from the start of the command. A first run, which also downloads the tools, has not been measured.',
+      'The demo, `npm start -- --once`, with all tools cached. Times count from the start of the command. The demo runs the delays of the AWS emulator five times faster than the other benchmarks. See also [First start](#first-start).',
     tables: [
       columnPerGroup(same('image not baked', 'image baked'), same('until the zone is ready', 'whole demo')),
     ],
